@@ -42,6 +42,7 @@ func accountInfo(s *pb.State, a *pb.Account) *apipb.AccountInfo {
 		Name: a.Name, Directory: a.Directory, Grants: grantInfos(cluster.AccountGrants(s, a)), Disabled: a.Disabled,
 		SecondFactor: a.SecondFactor != nil, RecoveryCodes: uint32(len(a.SecondFactor.GetRecoveryCodes())),
 		SinceMs: a.SinceMs, SignedInMs: a.SignedInMs,
+		NeedsSecondFactor: cluster.NeedsSecondFactor(s, cluster.AccountGrants(s, a)), Locked: a.WrongCodes >= cluster.MaxWrongCodes,
 	}
 }
 
@@ -63,15 +64,37 @@ func signInError(err error) error {
 	if errors.Is(err, signin.ErrBusy) {
 		return connect.NewError(connect.CodeUnavailable, err)
 	}
-	refusals := []error{signin.ErrWrong, signin.ErrUnreachable, signin.ErrWrongCode, signin.ErrTooMany, signin.ErrNoRole, signin.ErrNoQuorum}
+	refusals := []error{
+		signin.ErrWrong, signin.ErrUnreachable, signin.ErrWrongCode, signin.ErrTooMany, signin.ErrNoRole, signin.ErrNoQuorum,
+		signin.ErrLocked, signin.ErrWrongNewCode, signin.ErrPasswordExpired, signin.ErrRestricted,
+	}
 	if slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) }) {
 		return connect.NewError(connect.CodePermissionDenied, err)
 	}
 	return err
 }
 
+func clusterNameOf(m *member.Member) (name string) {
+	m.DB.View(func(s *pb.State) { name = s.GetCluster().GetName() })
+	return name
+}
+
+// ownAccountNamed returns the caller's account if it has a name, or else nil.
+func ownAccountNamed(ctx context.Context, m *member.Member, name string) (own *apipb.AccountInfo) {
+	m.DB.View(func(s *pb.State) {
+		if account := cluster.AccountNamed(s, name); account != nil && account.Name == access.CallerOf(ctx).User {
+			own = accountInfo(s, account)
+		}
+	})
+	return own
+}
+
 func (a accountService) hashNewPassword(ctx context.Context, user, password string) (string, error) {
-	if err := credential.CheckNewPassword(user, password); err != nil {
+	m, err := a.h.member()
+	if err != nil {
+		return "", err
+	}
+	if err := credential.CheckNewPassword(user, password, clusterNameOf(m)); err != nil {
 		return "", rpcerr.Invalidf("%w", err)
 	}
 	hash, err := a.h.SignIn.HashPassword(ctx, password)
@@ -124,7 +147,11 @@ func (a accountService) AccountSet(
 	}
 	set := &pb.AccountSet{
 		Name: names.Clean(r.Msg.Name), ByRoot: isRoot(ctx), OnlyTheseGrants: r.Msg.OnlyTheseGrants,
-		RemoveSecondFactor: r.Msg.RemoveSecondFactor, Disabled: r.Msg.Disabled,
+		RemoveSecondFactor: r.Msg.RemoveSecondFactor, Disabled: r.Msg.Disabled, Unlock: r.Msg.Unlock,
+	}
+	if (r.Msg.Password != nil || set.RemoveSecondFactor || set.Unlock) && ownAccountNamed(ctx, m, set.Name) != nil {
+		return nil, rpcerr.Refusedf("changing your own password or second factor needs the current one: use your account page, " +
+			"`clusterctl user password` or `clusterctl user second-factor`")
 	}
 	if set.Grants, err = readGrants(r.Msg.Grants); err != nil {
 		return nil, err
@@ -141,11 +168,14 @@ func (a accountService) AccountSet(
 func (a accountService) AccountRemove(
 	ctx context.Context, r *connect.Request[apipb.AccountRemoveRequest],
 ) (*connect.Response[apipb.AccountRemoveResponse], error) {
-	m, err := a.h.member()
+	m, err := a.currentMember(ctx)
 	if err != nil {
 		return nil, err
 	}
 	remove := &pb.AccountRemove{Name: names.Clean(r.Msg.Name), ByRoot: isRoot(ctx)}
+	if own := ownAccountNamed(ctx, m, remove.Name); own.GetDirectory() != "" && own.SecondFactor { // the user could sign in again
+		return nil, rpcerr.Refusedf("removing %s would remove your own second factor: ask another administrator", own.Name)
+	}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_AccountRemove{AccountRemove: remove}}); err != nil {
 		return nil, err
 	}
@@ -171,17 +201,24 @@ func (a accountService) Login(ctx context.Context, r *connect.Request[apipb.Logi
 	}
 	user, err := a.h.SignIn.SignIn(ctx, signin.Attempt{
 		Origin: signin.Origin{Address: r.Peer().Addr}, Name: r.Msg.User, Password: r.Msg.Password, Code: r.Msg.Code,
+		NewKey: r.Msg.NewKey,
 	})
 	if err != nil {
 		return nil, signInError(err)
 	}
-	if user.NeedsCode {
+	switch {
+	case user.NeedsCode:
 		return connect.NewResponse(&apipb.LoginResponse{NeedsCode: true}), nil
+	case user.NeedsEnrolment && r.Msg.CanEnrol:
+		return connect.NewResponse(&apipb.LoginResponse{NewKey: credential.NewKey()}), nil
+	case user.NeedsEnrolment || user.Provisional:
+		return nil, connect.NewError(connect.CodePermissionDenied,
+			errors.New("your role needs a second factor: sign in to the web console while the cluster has quorum, and set one up"))
 	}
 	cert, err := m.AddCertificate(ctx, r.Msg.SigningRequest,
 		&pb.Administrator{User: user.User, Role: pb.UserRole_USER_ROLE_NONE, AccountStamp: user.Stamp})
 	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&apipb.LoginResponse{User: user.User, Access: accessWith(m, cert)}), nil
+	return connect.NewResponse(&apipb.LoginResponse{User: user.User, Access: accessWith(m, cert), RecoveryCodes: user.RecoveryCodes}), nil
 }

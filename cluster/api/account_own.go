@@ -4,15 +4,16 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"time"
+	"strings"
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster"
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/signin"
-	"quorate/cluster/internal/signin/credential"
+	"quorate/cluster/member"
 	"quorate/internal/rpcerr"
 )
 
@@ -35,7 +36,9 @@ func (a accountService) OwnAccount(
 }
 
 // changeOwnAccount checks the caller's password, has complete fill in the change, and executes it.
-func (a accountService) changeOwnAccount(ctx context.Context, password string, complete func(*pb.AccountSet) error) error {
+func (a accountService) changeOwnAccount(
+	ctx context.Context, password string, complete func(*member.Member, *pb.Account, *pb.AccountSet) error,
+) error {
 	m, err := a.currentMember(ctx)
 	if err != nil {
 		return err
@@ -44,8 +47,8 @@ func (a accountService) changeOwnAccount(ctx context.Context, password string, c
 	m.DB.View(func(s *pb.State) {
 		if account := s.Accounts[caller.User]; account == nil {
 			err = rpcerr.Refusedf("%s has no password: an administrator adds users with one", caller.User)
-		} else if account.Directory != "" {
-			err = rpcerr.Refusedf("the password and the second factor of %s are managed in the directory %s", caller.User, account.Directory)
+		} else if s.UserDirectories[account.Directory].GetOidc() != nil {
+			err = rpcerr.Refusedf("%s signs in through the provider %s, and has no password here", caller.User, account.Directory)
 		}
 	})
 	if err != nil {
@@ -62,7 +65,7 @@ func (a accountService) changeOwnAccount(ctx context.Context, password string, c
 		hash := sha256.Sum256(caller.Certificate.Raw)
 		set.KeepCertificate = hash[:]
 	}
-	if err := complete(set); err != nil {
+	if err := complete(m, account, set); err != nil {
 		return err
 	}
 	_, err = m.Propose(ctx, &pb.Command{Kind: &pb.Command_AccountSet{AccountSet: set}})
@@ -73,7 +76,10 @@ func (a accountService) changeOwnAccount(ctx context.Context, password string, c
 func (a accountService) OwnPasswordSet(
 	ctx context.Context, r *connect.Request[apipb.OwnPasswordSetRequest],
 ) (*connect.Response[apipb.OwnPasswordSetResponse], error) {
-	if err := a.changeOwnAccount(ctx, r.Msg.Password, func(set *pb.AccountSet) (err error) {
+	if err := a.changeOwnAccount(ctx, r.Msg.Password, func(_ *member.Member, account *pb.Account, set *pb.AccountSet) (err error) {
+		if account.Directory != "" {
+			return rpcerr.Refusedf("the password of %s is managed in the directory %s", account.Name, account.Directory)
+		}
 		set.PasswordHash, err = a.hashNewPassword(ctx, set.Name, r.Msg.NewPassword)
 		return err
 	}); err != nil {
@@ -87,21 +93,41 @@ func (a accountService) OwnSecondFactorSet(
 	ctx context.Context, r *connect.Request[apipb.OwnSecondFactorSetRequest],
 ) (*connect.Response[apipb.OwnSecondFactorSetResponse], error) {
 	res := &apipb.OwnSecondFactorSetResponse{}
-	if err := a.changeOwnAccount(ctx, r.Msg.Password, func(set *pb.AccountSet) error {
-		if set.RemoveSecondFactor = r.Msg.Key == ""; set.RemoveSecondFactor {
-			return nil
+	if err := a.changeOwnAccount(ctx, r.Msg.Password, func(m *member.Member, account *pb.Account, set *pb.AccountSet) (err error) {
+		set.RemoveSecondFactor = r.Msg.Key == ""
+		m.DB.View(func(s *pb.State) { err = checkSecondFactorChange(s, account, set.RemoveSecondFactor) })
+		if err != nil {
+			return err
 		}
-		if !credential.ValidKey(r.Msg.Key) {
-			return rpcerr.Invalidf("the key must be 20 random bytes in base32")
+		if !set.RemoveSecondFactor {
+			if set.SecondFactor, res.RecoveryCodes, err = signin.NewSecondFactor(r.Msg.Key, r.Msg.Code); err != nil {
+				return rpcerr.Invalidf("%w", err)
+			}
 		}
-		set.SecondFactor = &pb.SecondFactor{Key: r.Msg.Key, UsedStep: credential.StepOfCode(r.Msg.Key, r.Msg.Code, time.Now())}
-		if set.SecondFactor.UsedStep == 0 {
-			return rpcerr.Invalidf("the code is wrong: enter the current one, and check the clock of the phone")
-		}
-		res.RecoveryCodes, set.SecondFactor.RecoveryCodes = credential.NewRecoveryCodes()
-		return nil
+		return a.confirmSecondFactor(ctx, m, account, r.Msg.CurrentCode)
 	}); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(res), nil
+}
+
+func checkSecondFactorChange(s *pb.State, account *pb.Account, removes bool) error {
+	if removes && cluster.NeedsSecondFactor(s, cluster.AccountGrants(s, account)) {
+		return rpcerr.Refusedf("your role needs a second factor: you can replace it, but not remove it")
+	}
+	if err := cluster.Has(s, cluster.SignInFormat); err != nil && account.Directory != "" {
+		return rpcerr.Refusedf("%w", err)
+	}
+	return nil
+}
+
+// confirmSecondFactor checks a code of the second factor that an account has, if it has one.
+func (a accountService) confirmSecondFactor(ctx context.Context, m *member.Member, account *pb.Account, code string) error {
+	if account.SecondFactor == nil {
+		return nil
+	}
+	if strings.TrimSpace(code) == "" {
+		return rpcerr.Refusedf("changing the second factor needs a code of the current one, or a recovery code")
+	}
+	return signInError(a.h.SignIn.ConfirmCode(ctx, m, account, code))
 }

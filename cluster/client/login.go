@@ -32,6 +32,15 @@ const loginProtocol = "quorate-login"
 // ErrNeedsCode means that the password is right, and that the login must be repeated with a one-time code.
 var ErrNeedsCode = errors.New("the user has a second factor")
 
+// EnrolmentError means that the password is right, and that the user has to set up a second factor with LoginServer.Enrol.
+type EnrolmentError struct {
+	Key string // for the authenticator app
+}
+
+func (*EnrolmentError) Error() string {
+	return "your role needs a second factor, which you have not set up yet"
+}
+
 // LoginServer is a node that exchanges a password for an access file. It is not authenticated until the caller
 // has compared its Fingerprint.
 type LoginServer struct {
@@ -102,21 +111,35 @@ func (s *LoginServer) isTrustedBy(c Config) bool {
 
 // Login returns the user's name in the cluster, and an access file whose key has not left this computer.
 func (s *LoginServer) Login(ctx context.Context, user, password, code string) (name string, c Config, err error) {
+	res, c, err := s.login(ctx, &apipb.LoginRequest{User: user, Password: password, Code: code, CanEnrol: true})
+	return res.GetUser(), c, err
+}
+
+// Enrol is like Login, and also sets up the key of an EnrolmentError as the second factor. code is the current one of that key.
+func (s *LoginServer) Enrol(ctx context.Context, user, password, key, code string) (name string, c Config, recovery []string, err error) {
+	res, c, err := s.login(ctx, &apipb.LoginRequest{User: user, Password: password, Code: code, NewKey: key})
+	return res.GetUser(), c, res.GetRecoveryCodes(), err
+}
+
+func (s *LoginServer) login(ctx context.Context, request *apipb.LoginRequest) (_ *apipb.LoginResponse, c Config, err error) {
 	csr, key, err := newRequest()
 	if err != nil {
-		return "", c, err
+		return nil, c, err
 	}
+	request.SigningRequest = csr
 	transport := &http.Transport{
 		DisableKeepAlives: true, DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return s.dial(ctx, s.verify) },
 	}
 	service := apipbconnect.NewLoginServiceClient(&http.Client{Transport: transport}, "https://clusterd",
 		connect.WithReadMaxBytes(bounded.Settings))
-	res, err := service.Login(ctx, connect.NewRequest(&apipb.LoginRequest{User: user, Password: password, Code: code, SigningRequest: csr}))
-	if err != nil {
-		return "", c, err
-	}
-	if res.Msg.NeedsCode {
-		return "", c, ErrNeedsCode
+	res, err := service.Login(ctx, connect.NewRequest(request))
+	switch {
+	case err != nil:
+		return nil, c, err
+	case res.Msg.NeedsCode:
+		return nil, c, ErrNeedsCode
+	case res.Msg.NewKey != "":
+		return nil, c, &EnrolmentError{Key: res.Msg.NewKey}
 	}
 	a := res.Msg.Access
 	c = Config{
@@ -127,9 +150,9 @@ func (s *LoginServer) Login(ctx context.Context, user, password, code string) (n
 		c.Address = s.address
 	}
 	if _, _, err := c.keys(); err != nil {
-		return "", Config{}, fmt.Errorf("the access file from %s is damaged: %w", s.address, err)
+		return nil, Config{}, fmt.Errorf("the access file from %s is damaged: %w", s.address, err)
 	}
-	return res.Msg.User, c, nil
+	return res.Msg, c, nil
 }
 
 // Store writes an access file into dir, where FindConfig finds it by the cluster's name. If it replaces the file of

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"net/url"
 	"slices"
@@ -21,12 +22,53 @@ type accountView struct {
 	// Account is nil for root, and for a user who has only certificates.
 	Account     *apipb.AccountInfo
 	Fingerprint string
+	HasPassword bool
+	IdleMinutes int64 // 0: this session has no idle timeout
+	Display     bool  // this is the session of a wall display
+	// Sessions are the user's sessions and access files, and Current is the ID of this session.
+	Sessions []*apipb.SessionInfo
+	Current  string
+}
+
+// sessionListTime is how long the account page waits for the list of sessions, without which it is still useful.
+const sessionListTime = 3 * time.Second
+
+// ownSessions returns nil if there is no quorum.
+func ownSessions(a viewRequest) []*apipb.SessionInfo {
+	if a.Status.Stale || a.User.display {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(a.ctx, sessionListTime)
+	defer cancel()
+	res, err := a.console.accountClient(a.User).SessionList(ctx, connect.NewRequest(&apipb.SessionListRequest{}))
+	if err != nil {
+		a.console.Log.Warn("cannot list the sessions of a user", zap.String("user", a.User.name), zap.Error(err))
+		return nil
+	}
+	return res.Msg.Sessions
+}
+
+// endOwnSession ends one session or access file of the user.
+func (c *Console) endOwnSession(w http.ResponseWriter, r *http.Request, u user) {
+	ctx, cancel := context.WithTimeout(r.Context(), viewTime)
+	defer cancel()
+	request := &apipb.SessionEndRequest{Ids: []string{r.PostFormValue("id")}}
+	if _, err := c.accountClient(u).SessionEnd(ctx, connect.NewRequest(request)); err != nil {
+		c.renderError(w, page{Lang: langOf(r), Node: c.Node, User: u, Still: true}, err)
+		return
+	}
+	lang := langOf(r)
+	setResultCookie(w, translated(lang, "That session or access file no longer works."))
+	http.Redirect(w, r, "/account", http.StatusSeeOther)
 }
 
 // account renders the page that shows the signed-in user and lets the user end sessions.
 func account(a viewRequest) error {
 	a.Still = true
-	v := &accountView{}
+	v := &accountView{Display: a.User.display, Current: a.User.session, Sessions: ownSessions(a)}
+	if a.console.sessions != nil && !a.User.certified && !v.Display {
+		v.IdleMinutes = int64(a.console.sessions.IdleTimeout().Minutes())
+	}
 	if a.ReadsCluster() {
 		v.Grants = append(v.Grants, &apipb.GrantInfo{Role: a.User.role.Word()})
 	}
@@ -43,6 +85,7 @@ func account(a viewRequest) error {
 		return err
 	}
 	v.Account, v.Fingerprint = own.Msg.Account, own.Msg.Fingerprint
+	v.HasPassword = hasPassword(own.Msg)
 	if a.Administers() {
 		v.Users, err = usersWithSessions(a)
 	}
@@ -81,10 +124,9 @@ func (c *Console) endSessions(w http.ResponseWriter, r *http.Request, u user) {
 		c.renderError(w, page{Lang: langOf(r), Node: c.Node, User: u, Still: true}, errRole)
 		return
 	}
-	latest := c.ended.firstFree(nil, session{User: whose, Ends: time.Now().Add(sessionTime).Unix()})
+	latest := c.startingNow(session{User: whose})
 	until := time.Unix(latest.Ends+1, 0) // one extra second covers a session that was created right after a sign-out
-	c.End(allOf(whose), until)
-	c.Cluster.EndElsewhere(allOf(whose), until)
+	c.endEverywhere(r.Context(), allOf(whose), until)
 	c.Log.Info("the sessions of a user were ended", zap.String("user", whose), zap.String("by", u.name))
 	if whose != u.name {
 		setResultCookie(w, translated(langOf(r), "All sessions of %s were ended.", whose))

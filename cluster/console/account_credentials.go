@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"connectrpc.com/connect"
@@ -21,7 +20,7 @@ import (
 // These forms are not wizards, because they must renew the session's cookie, and because a job would keep the recovery
 // codes in memory.
 
-// credentialView is a form with which a local user changes the password or the second factor.
+// credentialView is a form with which a user changes the password or the second factor.
 type credentialView struct {
 	Fault     string
 	MinLength int
@@ -32,8 +31,11 @@ type credentialView struct {
 	RecoveryCodes      []string
 }
 
+// Factor returns the view, for the templates that it shares with signinView.
+func (v *credentialView) Factor() *credentialView { return v }
+
 // GroupedKey returns the key in groups, for typing.
-func (v credentialView) GroupedKey() string {
+func (v *credentialView) GroupedKey() string {
 	var groups []string
 	for group := range slices.Chunk([]byte(v.Key), 4) {
 		groups = append(groups, string(group))
@@ -65,8 +67,9 @@ func qrOf(text string) (qrPicture, error) {
 	return qrPicture{size + 2*margin, path.String()}, nil
 }
 
-// credentialForm begins a page for a local user. It returns nil if it has responded with an error.
-func (c *Console) credentialForm(w http.ResponseWriter, r *http.Request, u user) (*page, *credentialView) {
+// credentialForm begins a page for a local user, and optionally for one of an LDAP directory. It returns nil if it has responded
+// with an error.
+func (c *Console) credentialForm(w http.ResponseWriter, r *http.Request, u user, alsoLDAP bool) (*page, *credentialView) {
 	ctx, cancel := context.WithTimeout(r.Context(), viewTime)
 	defer cancel()
 	p := &page{Lang: langOf(r), Node: c.Node, User: u, Path: r.URL.Path, Still: true}
@@ -75,7 +78,7 @@ func (c *Console) credentialForm(w http.ResponseWriter, r *http.Request, u user)
 	if err == nil {
 		own, err = c.accountClient(u).OwnAccount(ctx, connect.NewRequest(&apipb.OwnAccountRequest{}))
 	}
-	if err == nil && !isLocal(own.Msg.Account) {
+	if err == nil && !isLocal(own.Msg.Account) && !(alsoLDAP && hasPassword(own.Msg)) {
 		err = fault("this page is for local users: you have no password in this cluster")
 	}
 	if err != nil {
@@ -87,18 +90,18 @@ func (c *Console) credentialForm(w http.ResponseWriter, r *http.Request, u user)
 	return p, v
 }
 
+// hasPassword relies on the fingerprint, which is only for users who can use `clusterctl login`.
+func hasPassword(own *apipb.OwnAccountResponse) bool {
+	return own.Account != nil && own.Fingerprint != ""
+}
+
 func isLocal(a *apipb.AccountInfo) bool { return a != nil && a.Directory == "" }
 
 // keepSession keeps this browser signed in after a change that has ended all sessions of the user.
 func (c *Console) keepSession(w http.ResponseWriter, r *http.Request) {
-	k, err := r.Cookie(cookie)
-	if err != nil {
-		return
-	}
-	secret := c.Cluster.ConsoleSecret()
-	if s, valid := verify(secret, k.Value, time.Now()); valid && len(s.Certificate) == cluster.StampSize {
+	if s, _, valid := c.sessionOf(r); valid && len(s.Certificate) == cluster.StampSize {
 		s.Certificate = cluster.NextStamp(s.Certificate)
-		setCookie(w, sign(secret, s), time.Unix(s.Ends, 0))
+		c.beginSession(w, r, c.Cluster.ConsoleSecret(), s)
 	}
 }
 
@@ -114,7 +117,7 @@ func checkNewPassword(password, again string) error {
 }
 
 func (c *Console) passwordPage(w http.ResponseWriter, r *http.Request, u user) {
-	p, v := c.credentialForm(w, r, u)
+	p, v := c.credentialForm(w, r, u, false)
 	if p == nil {
 		return
 	}
@@ -137,7 +140,7 @@ func (c *Console) passwordPage(w http.ResponseWriter, r *http.Request, u user) {
 }
 
 func (c *Console) secondFactorPage(w http.ResponseWriter, r *http.Request, u user) {
-	p, v := c.credentialForm(w, r, u)
+	p, v := c.credentialForm(w, r, u, true)
 	if p == nil {
 		return
 	}
@@ -157,8 +160,9 @@ func (c *Console) secondFactorPage(w http.ResponseWriter, r *http.Request, u use
 		}
 	}
 	if r.Method == http.MethodPost {
-		res, err := c.accountClient(u).OwnSecondFactorSet(r.Context(),
-			connect.NewRequest(&apipb.OwnSecondFactorSetRequest{Password: r.PostFormValue("password"), Key: v.Key, Code: r.PostFormValue("code")}))
+		res, err := c.accountClient(u).OwnSecondFactorSet(r.Context(), connect.NewRequest(&apipb.OwnSecondFactorSetRequest{
+			Password: r.PostFormValue("password"), CurrentCode: r.PostFormValue("current_code"), Key: v.Key, Code: r.PostFormValue("code"),
+		}))
 		switch {
 		case err != nil:
 			v.Fault = sentence(plain(p.Lang, translatable(err)))

@@ -175,6 +175,11 @@ var pagesOfCalls = map[string]string{
 	"OwnPasswordSet":     "route passwordPage",
 	"OwnSecondFactorSet": "route secondFactorPage",
 	"DirectoryList":      "/users",
+	"DirectoryCheck":     "wizard directory-check",
+	"SignInPolicyShow":   "/users",
+	"SignInPolicySet":    "wizard sign-in-policy",
+	"SessionList":        "/account",
+	"SessionEnd":         "route endOwnSession",
 }
 
 // callsWithoutPage gives the reason for each call that the console does not make.

@@ -21,7 +21,7 @@ func BenchmarkPages(b *testing.B) {
 	for _, test := range []struct{ name, path, other string }{{"summary", "/", "/"}, {"machines", "/machines", "/machines?from=2000"}} {
 		b.Run(test.name, func(b *testing.B) {
 			c, s := serve(b, annotatedFake(&fake{large: 62, plain: true}))
-			k := sign(secret, session{"anna", nil, time.Now().Add(time.Hour).Unix()})
+			k := sign(secret, session{User: "anna", Ends: time.Now().Add(time.Hour).Unix()})
 			pages := c.Handler()
 			s.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				r.AddCookie(&http.Cookie{Name: cookie, Value: k})

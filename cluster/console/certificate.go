@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/sha256"
@@ -12,6 +13,8 @@ import (
 	"net"
 	"strings"
 	"time"
+
+	"quorate/cluster/internal/signin"
 )
 
 // certificate generates the console's certificate for a host, used unless one is configured. All nodes
@@ -45,9 +48,23 @@ func certificate(secret []byte, host string) (*tls.Certificate, error) {
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
 }
 
+// certificateSecret returns the secret from which the certificates are made, or nil outside a cluster. Until the database has a key
+// for them it is the secret of the sessions, as on nodes of older versions.
+func (c *Console) certificateSecret() []byte {
+	if keys, is := c.SignIn.(signin.ConsoleKeys); is {
+		if seed := keys.ConsoleKey(); seed != nil {
+			return seed
+		}
+	}
+	return c.Cluster.ConsoleSecret()
+}
+
 // Fingerprint is the SHA-256 of the certificate that the cluster makes for a host, as browsers show it.
 func (c *Console) Fingerprint(host string) (string, error) {
-	secret := c.Cluster.ConsoleSecret()
+	if keys, is := c.SignIn.(signin.ConsoleKeys); is { // otherwise that of a new cluster would change a moment later
+		keys.EnsureConsoleKey(context.Background())
+	}
+	secret := c.certificateSecret()
 	if secret == nil {
 		return "", errNoCluster
 	}

@@ -4,9 +4,9 @@
 // All reads and changes go through the API as that user,
 // so the same authorization and auditing apply as for clusterctl.
 //
-// Caveats: a session is valid on every node, and no node stores it. It ends when it expires, when the user is
-// revoked, or when the gossip key changes because a node has left. Nodes store only the sessions that users
-// ended early.
+// Caveats: a session is a signed cookie, which is valid on every node, also without quorum. It ends when it expires
+// or is idle, when the user is revoked, or when the gossip key changes because a node has left. Package signin
+// records sessions in the database, and each node also stores those that users ended early.
 package console
 
 import (
@@ -26,6 +26,7 @@ import (
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
+	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/signin"
 )
 
@@ -67,6 +68,7 @@ type Console struct {
 	backups  backups
 	codes    codes
 	ended    ended
+	sessions signin.Sessions // nil without Config.SignIn
 	jobs     jobs
 	tasks    slow[openTasks]
 	luns     slow[*apipb.SanListResponse]
@@ -102,6 +104,12 @@ func New(c Config) (*Console, error) {
 		if err := console.ended.load(filepath.Join(c.Dir, endedFile)); err != nil { // this error must not prevent the node from starting
 			c.Log.Error("cannot load the ended sessions; they are valid again on this node", zap.Error(err))
 		}
+	}
+	if sessions, is := c.SignIn.(signin.Sessions); is {
+		console.sessions = sessions
+		sessions.WatchSignOuts(func(s *pb.Session) bool {
+			return console.ended.has(s.Id, session{User: s.User, Ends: time.UnixMilli(s.UntilMs).Unix()})
+		})
 	}
 	return console, err
 }
@@ -154,6 +162,8 @@ type user struct {
 	grants    *access.Grants
 	certified bool      // signed in by a client certificate, not by a session that can be ended
 	ends      time.Time // end of the session
+	session   string    // its ID
+	display   bool      // the session is that of a wall display
 }
 
 func (u user) caller() access.Caller {

@@ -76,7 +76,7 @@ func TestServe(t *testing.T) {
 	}
 	c, s := serve(t, &fake{large: *large, plain: true})
 	recordADay(t, c)
-	anna := &http.Cookie{Name: cookie, Value: sign(secret, session{"anna", nil, time.Now().Add(time.Hour).Unix()})}
+	anna := &http.Cookie{Name: cookie, Value: sign(secret, session{User: "anna", Ends: time.Now().Add(time.Hour).Unix()})}
 	signedIn := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.AddCookie(anna)
 		c.Handler().ServeHTTP(w, r)

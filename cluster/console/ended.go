@@ -74,17 +74,17 @@ func (e *ended) add(session string, until time.Time) error {
 	return durable.Write(e.path, text, 0o600)
 }
 
-func (e *ended) has(text string, s session) bool {
+// has reports whether a session was ended. id is the hash of its token.
+func (e *ended) has(id string, s session) bool {
+	all := e.allUntil(s.User)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return s.Ends <= max(e.all[hashOf(text)], e.all[hashOf(allOf(s.User))])
+	return s.Ends <= max(e.all[id], all)
 }
 
-// firstFree postpones the expiry of a new session until it differs from any session that was ended in the
-// same second.
-func (e *ended) firstFree(secret []byte, s session) session {
-	for e.has(sign(secret, s), s) {
-		s.Ends++
-	}
-	return s
+// allUntil returns the Unix time up to whose expiry all sessions of a user were ended, or 0.
+func (e *ended) allUntil(user string) int64 {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.all[hashOf(allOf(user))]
 }

@@ -62,3 +62,23 @@ func (fakeAccounts) DirectoryList(
 		{Name: "entra", Kind: "oidc", Issuer: "https://login.example/6f1d1c52-0000-4000-8000-3a5c9e7b2d10/v2.0"},
 	}}), nil
 }
+
+func (fakeAccounts) SignInPolicyShow(
+	context.Context, *connect.Request[apipb.SignInPolicyShowRequest],
+) (*connect.Response[apipb.SignInPolicyInfo], error) {
+	return connect.NewResponse(&apipb.SignInPolicyInfo{SecondFactor: "admin", IdleMs: 1_800_000, NotEnrolled: []string{"web-team"}}), nil
+}
+
+func (a fakeAccounts) SessionList(
+	context.Context, *connect.Request[apipb.SessionListRequest],
+) (*connect.Response[apipb.SessionListResponse], error) {
+	const at = 1_790_000_000_000
+	sessions := []*apipb.SessionInfo{
+		{Id: "5b1c0e9f7a3d42c8", Kind: "session", SinceMs: at, ActiveMs: at, Address: "192.168.100.7", Browser: "Edge, Windows"},
+		{Id: "8e6f01b7d9a4c35e", Kind: "login", SinceMs: at},
+	}
+	if !a.f.plain {
+		sessions[0].Browser = harmful
+	}
+	return connect.NewResponse(&apipb.SessionListResponse{Sessions: sessions}), nil
+}

@@ -12,8 +12,6 @@ var russianAccount = map[string]string{
 	"A local user, or your name in the directory.":                    "Локальный пользователь или ваше имя в каталоге.",
 	"The six digits from your authenticator app, or a recovery code.": "Шесть цифр из приложения-аутентификатора или резервный код.",
 	"the name or the password is wrong, or the user is disabled":      "Неверное имя или пароль, либо пользователь отключён",
-	"the name or the password is wrong, or the directory cannot be reached: local users can still sign in": "Неверное имя или пароль, " +
-		"либо каталог недоступен: локальные пользователи по-прежнему могут войти",
 	"the code is wrong or was already used: enter the next one, or a recovery code": "Код неверен или уже использован: " +
 		"введите следующий или резервный код",
 	"too many sign-ins have failed: wait 15 minutes, or use a computer from which you have signed in before": "Слишком много неудачных " +
@@ -132,4 +130,78 @@ var russianAccount = map[string]string{
 	"The user can sign in again, with the previous roles.": "Пользователь снова сможет входить, с прежними ролями.",
 	"The user can sign in again through the directory. To prevent that, disable the user instead.": "Пользователь сможет снова войти " +
 		"через каталог. Чтобы этого не допустить, отключите его, а не удаляйте.",
+
+	// Second factors, sessions, and the rules for signing in.
+	"your second factor is locked after too many wrong codes: enter a recovery code, or have an administrator or root on" +
+		" a node run `clusterctl user set NAME --unlock`": "" +
+		"ваш второй фактор заблокирован после множества неверных кодов: введите код восстановления или попросите " +
+		"администратора либо root на узле выполнить `clusterctl user set NAME --unlock`",
+	"the name or the password is wrong, or the directory cannot be reached: local users can still sign in, and users of " +
+		"another directory with its name in front of theirs": "" +
+		"неверное имя или пароль, либо каталог недоступен: локальные пользователи по-прежнему могут войти, а " +
+		"пользователи другого каталога — указав его имя перед своим",
+	"your password has expired or must be changed: change it in the directory first": "" +
+		"ваш пароль истёк или требует смены: сначала смените его в каталоге",
+	"the directory does not let you sign in at this time or from here: ask its administrator": "" +
+		"каталог не разрешает вам вход в это время или отсюда: обратитесь к его администратору",
+	"the password is one of the most common ones: choose another, for example several unrelated words": "" +
+		"это один из самых распространённых паролей: выберите другой, например несколько несвязанных слов",
+	"the password is easy to guess from the name of the user, the cluster, a role or this product: choose another": "" +
+		"пароль легко угадать по имени пользователя, кластера, роли или этого продукта: выберите другой",
+	"changing the second factor needs a code of the current one, or a recovery code": "" +
+		"для смены второго фактора нужен код текущего или код восстановления",
+	"your role needs a second factor: you can replace it, but not remove it": "" +
+		"для вашей роли нужен второй фактор: его можно заменить, но не удалить",
+	"changing your own password or second factor needs the current one: use your account page": "" +
+		"для смены своего пароля или второго фактора нужен текущий: откройте страницу своей учётной записи",
+	"the response is not from the provider %s: begin again": "" +
+		"ответ пришёл не от провайдера %s: начните заново",
+	"Your role needs a second factor.":             "Для вашей роли нужен второй фактор.",
+	"Code of your current second factor":           "Код текущего второго фактора",
+	"That session or access file no longer works.": "Этот сеанс или файл доступа больше не действует.",
+	"Unlock or remove a second factor":             "Разблокировать или удалить второй фактор",
+	"First make sure that it is really this user who asks for it.": "" +
+		"Сначала убедитесь, что об этом просит именно этот пользователь.",
+	"unlock it":                       "разблокировать",
+	"remove it":                       "удалить",
+	"after too many wrong codes":      "после множества неверных кодов",
+	"the user has lost it":            "пользователь его потерял",
+	"Unlock the second factor of %s?": "Разблокировать второй фактор пользователя %s?",
+	"Remove the second factor of %s?": "Удалить второй фактор пользователя %s?",
+	"nobody":                          "никому",
+	"admins":                          "администраторам",
+	"operators and admins":            "операторам и администраторам",
+	"all users":                       "всем пользователям",
+	"Rules for signing in":            "Правила входа",
+	"A user who needs a second factor and has none sets it up at the next sign-in.": "" +
+		"Пользователь, которому нужен второй фактор, настроит его при следующем входе.",
+	"Who needs a second factor":              "Кому нужен второй фактор",
+	"Idle timeout of sessions":               "Тайм-аут бездействия сеансов",
+	"The rules for signing in were changed.": "Правила входа изменены.",
+	"Test a directory":                       "Проверить каталог",
+	"Every node connects to every server of the directory.": "" +
+		"Каждый узел подключается к каждому серверу каталога.",
+	"Directory of users":                         "Каталог пользователей",
+	"Test the directory %s?":                     "Проверить каталог %s?",
+	"Every node can use every server of %s.":     "Каждому узлу доступен каждый сервер каталога %s.",
+	"Not every node can use every server of %s.": "Не каждому узлу доступен каждый сервер каталога %s.",
+	"%d min": "%d мин",
+	"This browser is a wall display. To change anything, sign out and sign in again.": "" +
+		"Этот браузер работает как настенное табло. Чтобы что-то изменить, выйдите и войдите снова.",
+	"Use as a wall display": "Использовать как табло",
+	"This browser then stays signed in for 12 hours without activity, but can only read.": "" +
+		"Сеанс в этом браузере продлится 12 часов даже без действий, но только для просмотра.",
+	"Your sessions and access files":    "Ваши сеансы и файлы доступа",
+	"Session":                           "Сеанс",
+	"Wall display":                      "Настенное табло",
+	"Access file":                       "Файл доступа",
+	"Created:":                          "Создан:",
+	"Last used:":                        "Последнее использование:",
+	"this session":                      "этот сеанс",
+	"End it":                            "Завершить",
+	"with a second factor":              "со вторым фактором",
+	"locked after too many wrong codes": "заблокирован после множества неверных кодов",
+	"Test from every node":              "Проверить с каждого узла",
+	"Not set up yet by":                 "Ещё не настроили",
+	"Change the rules":                  "Изменить правила",
 }

@@ -15,12 +15,15 @@ var accountViews = map[string]view{
 
 func accountWizards() map[string]wizard {
 	return map[string]wizard{
-		"user-add":      addUser,
-		"user-roles":    setUserRoles,
-		"user-password": resetUserPassword,
-		"user-disable":  disableUser,
-		"user-enable":   enableUser,
-		"user-remove":   removeUser,
+		"user-add":           addUser,
+		"user-roles":         setUserRoles,
+		"user-password":      resetUserPassword,
+		"user-disable":       disableUser,
+		"user-enable":        enableUser,
+		"user-remove":        removeUser,
+		"user-second-factor": resetSecondFactor,
+		"sign-in-policy":     setSignInPolicy,
+		"directory-check":    checkDirectory,
 	}
 }
 
@@ -31,10 +34,13 @@ func (c *Console) accountRoutes(m *http.ServeMux) {
 	m.HandleFunc("GET /signin/provider", c.goToProvider)
 	m.HandleFunc("GET "+callbackPath, c.returnFromProvider)
 	m.HandleFunc("POST /signout", c.signout)
-	m.HandleFunc("POST /sessions", c.signedIn(c.endSessions))
+	m.HandleFunc("POST /sessions", c.notForDisplays(c.endSessions))
+	m.HandleFunc("POST /sessions/end", c.notForDisplays(c.endOwnSession))
+	m.HandleFunc("POST /sessions/display", c.signedIn(c.becomeDisplay))
+	m.HandleFunc("POST /sessions/active", c.signedIn(stayActive))
 	for _, method := range []string{"GET ", "POST "} {
-		m.HandleFunc(method+"/account/password", c.signedIn(c.passwordPage))
-		m.HandleFunc(method+"/account/second-factor", c.signedIn(c.secondFactorPage))
+		m.HandleFunc(method+"/account/password", c.notForDisplays(c.passwordPage))
+		m.HandleFunc(method+"/account/second-factor", c.notForDisplays(c.secondFactorPage))
 	}
 }
 

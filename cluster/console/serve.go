@@ -69,7 +69,7 @@ func (c *Console) tlsConfig(o options.Console, hello *tls.ClientHelloInfo) (*tls
 		conf.Certificates = []tls.Certificate{cert}
 		return conf, nil
 	}
-	secret := c.Cluster.ConsoleSecret()
+	secret := c.certificateSecret()
 	if secret == nil {
 		secret = c.alone
 	}

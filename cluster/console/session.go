@@ -1,8 +1,10 @@
 package console
 
 import (
+	"context"
 	"crypto/hkdf"
 	"crypto/hmac"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
@@ -27,6 +29,19 @@ type session struct {
 	User        string `json:"u"`
 	Certificate []byte `json:"c,omitempty"` // see person
 	Ends        int64  `json:"e"`           // Unix time
+	Nonce       string `json:"r,omitempty"` // distinguishes the sessions of one second
+	// The other fields are those of signin.Session.
+	NewestNode  uint64 `json:"n,omitempty"`
+	Display     bool   `json:"d,omitempty"`
+	Provisional bool   `json:"p,omitempty"`
+}
+
+// describe returns the session of a token for package signin.
+func (s session) describe(token string) signin.Session {
+	return signin.Session{
+		ID: hashOf(token), User: s.User, Credential: s.Certificate, Until: time.Unix(s.Ends, 0), NewestNode: s.NewestNode,
+		Display: s.Display, Provisional: s.Provisional,
+	}
 }
 
 const sessionPurpose = "quorate console session"
@@ -46,8 +61,9 @@ func seal(secret []byte, purpose string, value any) string {
 // unseal reads the value of a token from seal, unless the token is forged.
 func unseal(secret []byte, purpose, token string, value any) bool {
 	head, tail, _ := strings.Cut(token, ".")
-	body, err := base64.RawURLEncoding.DecodeString(head)
-	sum, err2 := base64.RawURLEncoding.DecodeString(tail)
+	// A token must have only one spelling, because a session is ended by the hash of its token.
+	body, err := base64.RawURLEncoding.Strict().DecodeString(head)
+	sum, err2 := base64.RawURLEncoding.Strict().DecodeString(tail)
 	return err == nil && err2 == nil && len(secret) > 0 && hmac.Equal(sum, mac(secret, purpose, body)) && json.Unmarshal(body, value) == nil
 }
 
@@ -72,10 +88,46 @@ func verify(secret []byte, text string, now time.Time) (s session, valid bool) {
 	return s, valid
 }
 
-// beginSession signs a browser in.
-func (c *Console) beginSession(w http.ResponseWriter, secret []byte, p person) {
-	s := c.ended.firstFree(secret, session{p.Name, p.Certificate, time.Now().Add(sessionTime).Unix()})
-	setCookie(w, sign(secret, s), time.Unix(s.Ends, 0))
+// beginSession signs a browser in, in place of the session that it has. It adds the expiry to s.
+func (c *Console) beginSession(w http.ResponseWriter, r *http.Request, secret []byte, s session) {
+	c.endSession(r)
+	s = c.startingNow(s)
+	token := sign(secret, s)
+	if c.sessions != nil {
+		c.sessions.UseSession(s.describe(token), r.RemoteAddr, r.UserAgent())
+		c.sessions.Record(r.Context())
+	}
+	setCookie(w, token, time.Unix(s.Ends, 0))
+}
+
+// startingNow completes a new session. It expires after all sessions of its user that were ended, even in this second.
+func (c *Console) startingNow(s session) session {
+	s.Nonce = rand.Text()
+	s.Ends = time.Now().Add(sessionTime).Unix()
+	if c.sessions != nil {
+		next := c.sessions.NewSession(s.User)
+		s.Ends = next.Until.Unix()
+		s.NewestNode = next.NewestNode
+	}
+	s.Ends = max(s.Ends, c.ended.allUntil(s.User)+1)
+	return s
+}
+
+// endSession ends the session of a request on all nodes, so that a copy of the cookie is useless.
+func (c *Console) endSession(r *http.Request) {
+	if s, token, valid := c.sessionOf(r); valid {
+		c.endEverywhere(r.Context(), token, time.Unix(s.Ends, 0))
+	}
+}
+
+// endEverywhere is like End, for all nodes. They are told directly, which needs no quorum, and through the database, which also
+// reaches those that are down or added later.
+func (c *Console) endEverywhere(ctx context.Context, session string, until time.Time) {
+	c.End(session, until)
+	c.Cluster.EndElsewhere(session, until)
+	if c.sessions != nil {
+		c.sessions.Record(ctx)
+	}
 }
 
 // tagAwareCluster is a Cluster whose users may have roles by tag.
@@ -110,11 +162,29 @@ func (c *Console) authenticate(r *http.Request) (user, error) {
 		return user{name: by.User, role: by.Role, grants: by.Grants, certified: true}, err
 	}
 	s, is := verify(secret, k.Value, time.Now())
-	if !is || c.ended.has(k.Value, s) {
+	if !is || c.ended.has(hashOf(k.Value), s) {
 		return user{}, errOver
 	}
+	if c.sessions != nil {
+		if err := c.sessions.CheckSession(s.describe(k.Value)); err != nil {
+			return user{}, err
+		}
+	}
 	by, err := c.callerOf(s)
-	return user{name: s.User, role: by.Role, grants: by.Grants, ends: time.Unix(s.Ends, 0)}, err
+	if s.Display {
+		by = asReader(by)
+	}
+	return user{name: s.User, role: by.Role, grants: by.Grants, ends: time.Unix(s.Ends, 0), session: hashOf(k.Value), display: s.Display}, err
+}
+
+// sessionOf returns the session in the cookie of a request, with its token. It may have been ended.
+func (c *Console) sessionOf(r *http.Request) (s session, token string, valid bool) {
+	k, err := r.Cookie(cookie)
+	if err != nil {
+		return s, "", false
+	}
+	s, valid = verify(c.Cluster.ConsoleSecret(), k.Value, time.Now())
+	return s, k.Value, valid
 }
 
 // signedIn passes requests of signed-in users to next, and redirects others to the sign-in page.
@@ -129,6 +199,7 @@ func (c *Console) signedIn(next func(http.ResponseWriter, *http.Request, user)) 
 			http.Redirect(w, r, "/signin", http.StatusSeeOther)
 			return
 		}
+		c.noteActivity(r)
 		next(w, r, u)
 	}
 }

@@ -28,20 +28,22 @@ func TestSessions(t *testing.T) {
 		t.Errorf("status for a revoked user = %d, want 401", status)
 	}
 	now := time.Now()
-	text := sign(secret, session{"anna", nil, now.Add(time.Hour).Unix()})
+	text := sign(secret, session{User: "anna", Ends: now.Add(time.Hour).Unix()})
 	if got, is := verify(secret, text, now); !is || got.User != "anna" {
 		t.Errorf("verify of a valid token = %v, %v, want anna's session", got, is)
 	}
 	for what, wrong := range map[string]string{
-		"nothing": "", "another secret": sign([]byte("another"), session{"anna", nil, now.Add(time.Hour).Unix()}), "cut off": text[:len(text)-4],
-		"over":         sign(secret, session{"anna", nil, now.Unix()}),
-		"another user": sign(secret, session{"eve", nil, now.Add(time.Hour).Unix()})[:20] + text[20:],
+		"nothing":        "",
+		"another secret": sign([]byte("another"), session{User: "anna", Ends: now.Add(time.Hour).Unix()}),
+		"cut off":        text[:len(text)-4],
+		"over":           sign(secret, session{User: "anna", Ends: now.Unix()}),
+		"another user":   sign(secret, session{User: "eve", Ends: now.Add(time.Hour).Unix()})[:20] + text[20:],
 	} {
 		if got, is := verify(secret, wrong, now); is {
 			t.Errorf("verify(%s) accepted the session %v, want a rejection", what, got)
 		}
 	}
-	if _, is := verify(nil, sign(nil, session{"anna", nil, now.Add(time.Hour).Unix()}), now); is {
+	if _, is := verify(nil, sign(nil, session{User: "anna", Ends: now.Add(time.Hour).Unix()}), now); is {
 		t.Error("a session is valid without a secret")
 	}
 }

@@ -51,7 +51,9 @@ type signinView struct {
 	WithCode bool   // the user has chosen to enter a code from clusterctl
 	User     string // as typed
 	Ticket   string // set if the form asks for the second factor
-	Done     bool
+	// Factor is set if the form sets up the second factor, or shows its recovery codes.
+	Factor *credentialView
+	Done   bool
 }
 
 // AsksPassword reports whether the form asks for a name and a password.
@@ -92,7 +94,7 @@ func (c *Console) signin(w http.ResponseWriter, r *http.Request) {
 		c.showSignin(w, r, signinView{WithCode: true}, err)
 		return
 	}
-	c.beginSession(w, secret, p)
+	c.beginSession(w, r, secret, session{User: p.Name, Certificate: p.Certificate})
 	http.Redirect(w, r, "/", http.StatusSeeOther)
 }
 
@@ -116,15 +118,8 @@ func (c *Console) redeemCode(r *http.Request, code string, now time.Time) (perso
 	return person{name, certificate}, nil
 }
 
-// signout ends the session on all nodes, so that a copy of the cookie is useless.
 func (c *Console) signout(w http.ResponseWriter, r *http.Request) {
-	if k, err := r.Cookie(cookie); err == nil {
-		if s, is := verify(c.Cluster.ConsoleSecret(), k.Value, time.Now()); is {
-			until := time.Unix(s.Ends, 0)
-			c.End(k.Value, until)
-			c.Cluster.EndElsewhere(k.Value, until)
-		}
-	}
+	c.endSession(r)
 	setCookie(w, "", time.Unix(0, 0))
 	http.Redirect(w, r, "/signin", http.StatusSeeOther)
 }

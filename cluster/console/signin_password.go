@@ -1,19 +1,22 @@
 package console
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"net/http"
 	"time"
 
 	"quorate/cluster/internal/signin"
+	"quorate/cluster/internal/signin/credential"
 )
 
 // credentialFaults repeats the errors of package signin and of the API that users see often, so that they are
 // translated.
 var credentialFaults = []error{
 	fault("the name or the password is wrong, or the user is disabled"),
-	fault("the name or the password is wrong, or the directory cannot be reached: local users can still sign in"),
+	fault("the name or the password is wrong, or the directory cannot be reached: local users can still sign in, " +
+		"and users of another directory with its name in front of theirs"),
 	fault("the code is wrong or was already used: enter the next one, or a recovery code"),
 	fault("too many sign-ins have failed: wait 15 minutes, or use a computer from which you have signed in before"),
 	fault("too many sign-ins are in progress: try again"),
@@ -21,6 +24,14 @@ var credentialFaults = []error{
 	fault("this node has no quorum, so only local users can sign in, and not with a recovery code"),
 	fault("the current password is wrong"),
 	fault("the code is wrong: enter the current one, and check the clock of the phone"),
+	fault("your second factor is locked after too many wrong codes: enter a recovery code, or have an " +
+		"administrator or root on a node run `clusterctl user set NAME --unlock`"),
+	fault("your password has expired or must be changed: change it in the directory first"),
+	fault("the directory does not let you sign in at this time or from here: ask its administrator"),
+	fault("the password is one of the most common ones: choose another, for example several unrelated words"),
+	fault("the password is easy to guess from the name of the user, the cluster, a role or this product: choose another"),
+	fault("changing the second factor needs a code of the current one, or a recovery code"),
+	fault("your role needs a second factor: you can replace it, but not remove it"),
 }
 
 // translatable returns the one of credentialFaults that has the text of err, or else err.
@@ -54,16 +65,20 @@ func originOf(w http.ResponseWriter, r *http.Request) signin.Origin {
 	return signin.Origin{Address: r.RemoteAddr, Browser: id}
 }
 
-// ticket proves that a user's password was right, while the form asks for the second factor.
+// ticket proves that a user's first factor was right, while the form asks for the second factor.
 type ticket struct {
-	Name  string
-	Stamp []byte
-	Ends  int64 // Unix time
+	Name   string
+	Stamp  []byte
+	Ends   int64  // Unix time
+	Typed  string `json:",omitempty"` // the name as it was typed, by which failures are counted
+	NewKey string `json:",omitempty"` // the key of the second factor that the user has to set up
 }
 
 const (
 	ticketPurpose = "quorate console second factor"
 	ticketTime    = 5 * time.Minute
+	// enrolmentTime allows for installing an authenticator app.
+	enrolmentTime = 15 * time.Minute
 )
 
 var errSlowSignin = fault("the sign-in has taken too long: begin again")
@@ -72,24 +87,53 @@ var errSlowSignin = fault("the sign-in has taken too long: begin again")
 func (c *Console) signinWithPassword(w http.ResponseWriter, r *http.Request, secret []byte) {
 	v := signinView{User: r.PostFormValue("user")}
 	attempt := signin.Attempt{Origin: originOf(w, r), Name: v.User, Password: r.PostFormValue("password")}
+	var t ticket
 	if r.PostForm.Has("ticket") {
-		var t ticket
 		if !unseal(secret, ticketPurpose, r.PostFormValue("ticket"), &t) || time.Now().Unix() >= t.Ends {
 			c.showSignin(w, r, v, errSlowSignin)
 			return
 		}
-		attempt.Name, attempt.Stamp, attempt.Code = t.Name, t.Stamp, r.PostFormValue("code")
+		attempt = signin.Attempt{
+			Origin: attempt.Origin, Name: cmp.Or(t.Typed, t.Name), User: t.Name, Stamp: t.Stamp, NewKey: t.NewKey, Code: r.PostFormValue("code"),
+		}
 	}
 	res, err := c.SignIn.SignIn(r.Context(), attempt)
 	switch {
-	case err == nil && !res.NeedsCode:
-		c.beginSession(w, secret, person{res.User, res.Stamp})
+	case err == nil && res.SignedIn():
+		c.beginSession(w, r, secret, session{User: res.User, Certificate: res.Stamp, Provisional: res.Provisional})
+		if res.RecoveryCodes != nil {
+			c.showSignin(w, r, signinView{Factor: &credentialView{RecoveryCodes: res.RecoveryCodes}}, nil)
+			return
+		}
 		http.Redirect(w, r, "/", http.StatusSeeOther)
-		return
 	case attempt.Stamp != nil && !errors.Is(err, signin.ErrWrong):
-		v.Ticket = r.PostFormValue("ticket") // an attempt does not extend its life
+		c.askSecondFactor(w, r, secret, t, err) // an attempt does not extend the life of the ticket
 	case err == nil:
-		v.Ticket = seal(secret, ticketPurpose, ticket{res.User, res.Stamp, time.Now().Add(ticketTime).Unix()})
+		c.askSecondFactor(w, r, secret, newTicket(res, attempt.Name), nil)
+	default:
+		c.showSignin(w, r, v, err)
 	}
-	c.showSignin(w, r, v, err)
+}
+
+func newTicket(res signin.Result, typedName string) ticket {
+	t := ticket{Name: res.User, Stamp: res.Stamp, Typed: typedName, Ends: time.Now().Add(ticketTime).Unix()}
+	if res.NeedsEnrolment {
+		t.NewKey = credential.NewKey()
+		t.Ends = time.Now().Add(enrolmentTime).Unix()
+	}
+	return t
+}
+
+// askSecondFactor shows the second step of a sign-in, with the reason why it has failed before, if it has.
+func (c *Console) askSecondFactor(w http.ResponseWriter, r *http.Request, secret []byte, t ticket, failure error) {
+	v := signinView{Ticket: seal(secret, ticketPurpose, t)}
+	if t.NewKey != "" {
+		picture, err := qrOf(credential.KeyURL(t.NewKey, c.SignIn.Methods().Cluster, t.Name))
+		if err != nil {
+			c.showSignin(w, r, signinView{}, err)
+			return
+		}
+		v.Factor = &credentialView{Key: t.NewKey, QR: picture}
+	}
+	c.showSignin(w, r, v, failure)
 }

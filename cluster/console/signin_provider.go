@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
 	"quorate/cluster/internal/signin"
 	"quorate/cluster/internal/signin/oidc"
 )
@@ -59,6 +61,12 @@ func (c *Console) returnFromProvider(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	setFlowCookie(w, "", time.Unix(0, 0))
+	if !pending.IsResponseOfIssuer(q) {
+		c.Log.Warn("the response to a sign-in does not name the provider that was asked", zap.String("directory", pending.Directory),
+			zap.String("iss", fmt.Sprintf("%.200s", q.Get("iss"))))
+		c.showSignin(w, r, signinView{}, fault("the response is not from the provider %s: begin again", pending.Directory))
+		return
+	}
 	if refusal := q.Get("error"); refusal != "" {
 		text := fmt.Sprintf("%.60s %.300s", refusal, q.Get("error_description"))
 		c.showSignin(w, r, signinView{}, fault("the provider has refused the sign-in: %s", strings.TrimSpace(text)))
@@ -69,7 +77,11 @@ func (c *Console) returnFromProvider(w http.ResponseWriter, r *http.Request) {
 		c.showSignin(w, r, signinView{}, err)
 		return
 	}
-	c.beginSession(w, secret, person{res.User, res.Stamp})
+	if !res.SignedIn() {
+		c.askSecondFactor(w, r, secret, newTicket(res, ""), nil)
+		return
+	}
+	c.beginSession(w, r, secret, session{User: res.User, Certificate: res.Stamp})
 	// A redirect would still be part of the provider's navigation, in which browsers omit the session's
 	// SameSite=Strict cookie.
 	w.Header().Set("Refresh", "0; url=/")

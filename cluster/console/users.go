@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -13,9 +14,13 @@ type usersView struct {
 	Accounts    []*apipb.AccountInfo
 	Certified   []certifiedUser
 	Directories []*apipb.DirectoryInfo
+	Policy      *apipb.SignInPolicyInfo
 	// NeedsRoot means that there is no local administrator yet, whom only root can add.
 	NeedsRoot bool
 }
+
+// IdleMinutes returns the idle timeout of sessions, or 0.
+func (v usersView) IdleMinutes() int64 { return v.Policy.IdleMs / time.Minute.Milliseconds() }
 
 // certifiedUser is a user who has access files from `clusterctl user add`.
 type certifiedUser struct {
@@ -97,6 +102,9 @@ func usersPage(a viewRequest) (err error) {
 	}
 	directories, err := a.console.accountClient(a.User).DirectoryList(a.ctx, connect.NewRequest(&apipb.DirectoryListRequest{}))
 	if err != nil {
+		return err
+	}
+	if v.Policy, err = signInPolicy(a); err != nil {
 		return err
 	}
 	v.Directories, v.NeedsRoot = directories.Msg.Directories, !slices.ContainsFunc(v.Accounts, isLocalAdministrator)

@@ -188,6 +188,9 @@ var resetUserPassword = wizard{
 		}, newPasswordFields...), err
 	},
 	prepare: func(a viewRequest, in input) (plan, error) {
+		if resources.SameLabel(in.get("name"), a.User.name) {
+			return plan{}, errOwnCredentials
+		}
 		password, err := typedPassword(in)
 		request := &apipb.AccountSetRequest{Name: in.get("name"), Password: &password, RemoveSecondFactor: in.ticked("remove_second_factor")}
 		p := plan{

@@ -55,7 +55,7 @@ func TestCredentialsAreShownNowhereWithServer(t *testing.T) {
 	a.signedIn("anna", directoryPassword)
 	v = a.signedIn("carl", testPassword)
 	v.post("/account/second-factor", "key", key, "code", codeAt(t, key, time.Now()), "password", testPassword)
-	recovery := regexp.MustCompile(`\w{4}-\w{4}-\w{4}-\w{4}`).FindString(v.page)
+	recovery := regexp.MustCompile(`\w{4}(-\w{4}){5}`).FindString(v.page)
 	_, err := a.login("carl", testPassword, recovery)
 	must(t, err)
 	wait.For(t, "an event reports the failures", func() bool { return len(a.eventsOfKind("sign-in-failed")) > 0 })

@@ -264,7 +264,7 @@ func TestSecondFactorAndRecoveryCodes(t *testing.T) {
 	if enrol(codeAt(t, key, now.Add(time.Hour))).sees("The code is wrong").field("key") != key {
 		t.Error("the form has another key after a wrong code, want the one that the app has scanned")
 	}
-	recovery := regexp.MustCompile(`\w{4}-\w{4}-\w{4}-\w{4}`).FindAllString(enrol(codeAt(t, key, now)).sees("recovery codes").page, -1)
+	recovery := regexp.MustCompile(`\w{4}(-\w{4}){5}`).FindAllString(enrol(codeAt(t, key, now)).sees("recovery codes").page, -1)
 	if len(recovery) != 10 || !v.isSignedIn() {
 		t.Fatalf("got %d recovery codes and signed in = %v, want 10 and true", len(recovery), v.isSignedIn())
 	}
@@ -291,7 +291,7 @@ func TestSecondFactorAndRecoveryCodes(t *testing.T) {
 	wantError(t, "login with a recovery code and a wrong password", err, "the name or the password is wrong")
 
 	v.post("/account/second-factor", "remove", "yes", "password", "a wrong password").sees("The current password is wrong")
-	v.post("/account/second-factor", "remove", "yes", "password", testPassword).sees("was removed")
+	v.post("/account/second-factor", "remove", "yes", "password", testPassword, "current_code", recovery[2]).sees("was removed")
 	a.visit().post("/signin", "ticket", ticket, "code", recovery[1]).sees("The name or the password is wrong")
 	a.signedIn("anna", testPassword)
 }

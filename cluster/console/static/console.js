@@ -181,6 +181,17 @@ const main = document.querySelector("main[data-page]"), said = document.querySel
 if (main && said) follow(main, said)
 else if (document.getElementById("task-bar")) followTasks(new EventSource("/live"))
 
+// Typing and clicking keep a session from its idle timeout, also where they cause no request, as on the screen of a VM.
+const activityPauseMs = 30000
+let reportedActivity = Date.now()
+for (const kind of ["keydown", "pointerdown", "wheel"]) {
+  addEventListener(kind, () => {
+    if (Date.now() - reportedActivity < activityPauseMs || !document.querySelector("form.who")) return
+    reportedActivity = Date.now()
+    fetch("/sessions/active", { method: "POST", redirect: "manual" }).catch(() => {})
+  }, { capture: true, passive: true })
+}
+
 // A new backup schedule gets the time zone of the user.
 const zone = document.querySelector("form:not(:has([role=alert])) #f-zone")
 if (zone instanceof HTMLInputElement && !zone.value) zone.value = Intl.DateTimeFormat().resolvedOptions().timeZone

@@ -8,12 +8,12 @@ import (
 	"unicode"
 
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/signin/ldap"
 	"quorate/cluster/internal/signin/throttle"
-	"quorate/cluster/member"
 	"quorate/cluster/names"
 )
 
@@ -39,25 +39,63 @@ func FindGroup(conn *ldap.Conn, d *pb.UserDirectory, typed string) (id, name str
 }
 
 // askDirectories signs the user in with the first directory that has the name. Only that directory gets the
-// password.
+// password. A directory that cannot say whether it has the name ends the search, since the password may be its user's.
 func (t *trial) askDirectories(ctx context.Context, current bool) (res Result, err error) {
-	failure := ErrWrong
 	for _, d := range t.directories {
 		var account *pb.Account
 		if !t.gates().directory.Do(ctx, func() { account, err = t.askDirectory(ctx, d) }) {
 			return Result{}, ErrBusy
 		}
-		switch {
-		case err == nil:
-			return recordDirectoryUser(ctx, t.m, d, account, current)
-		case errors.Is(err, ldap.ErrPassword):
-			return Result{}, failure
-		case !errors.Is(err, ldap.ErrNoUser):
-			t.service.log.Warn("cannot use a directory for a sign-in", zap.String("directory", d.Name), zap.Error(err))
-			failure = ErrUnreachable
+		if err == nil {
+			return t.finishInDirectory(ctx, d, account, current)
+		}
+		if !errors.Is(err, ldap.ErrNoUser) {
+			return Result{}, t.directoryFailure(d, err)
 		}
 	}
-	return Result{}, failure
+	return Result{}, ErrWrong
+}
+
+// directoryFailure logs the reason of a failure, and returns what the user may know of it.
+func (t *trial) directoryFailure(d *pb.UserDirectory, err error) error {
+	if !errors.Is(err, ldap.ErrPassword) && !errors.Is(err, ldap.ErrAmbiguous) {
+		t.service.log.Warn("cannot use a directory for a sign-in", zap.String("directory", d.Name), zap.Error(err))
+		return ErrUnreachable
+	}
+	t.service.log.Info("a directory refused a sign-in", zap.String("directory", d.Name), zap.String("user", t.knownName()), zap.Error(err))
+	switch {
+	case errors.Is(err, ldap.ErrPasswordExpired):
+		return ErrPasswordExpired
+	case errors.Is(err, ldap.ErrRestricted):
+		return ErrRestricted
+	}
+	return ErrWrong
+}
+
+// confirmInDirectory checks the password of a directory's user who is signed in.
+func (t *trial) confirmInDirectory(ctx context.Context, d *pb.UserDirectory) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	if !t.gates().directory.Do(ctx, func() { err = bindAgain(ctx, d, t.account, t.Password) }) {
+		return ErrBusy
+	}
+	if err != nil {
+		return t.directoryFailure(d, err)
+	}
+	return nil
+}
+
+func bindAgain(ctx context.Context, d *pb.UserDirectory, a *pb.Account, password string) error {
+	conn, err := ldap.Connect(ctx, d)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	u, err := conn.FindAgain(strings.TrimPrefix(a.Name, d.Name+`\`), a.Subject)
+	if err != nil {
+		return err
+	}
+	return conn.CheckPassword(u, password)
 }
 
 func (t *trial) askDirectory(ctx context.Context, d *pb.UserDirectory) (*pb.Account, error) {
@@ -70,7 +108,7 @@ func (t *trial) askDirectory(ctx context.Context, d *pb.UserDirectory) (*pb.Acco
 	if err != nil {
 		return nil, err
 	}
-	if t.local != nil { // the password was meant for the local user, and must not leave the node
+	if t.account != nil { // the password was meant for the local user, and must not leave the node
 		return nil, ldap.ErrNoUser
 	}
 	t.found = AccountName(d.Name, u.Name)
@@ -80,8 +118,11 @@ func (t *trial) askDirectory(ctx context.Context, d *pb.UserDirectory) (*pb.Acco
 		known := cluster.AccountNamed(s, t.found)
 		place = t.usualPlace(func(hash []byte) bool { return known.GetSubject() == u.Subject && hasPlace(known, hash) })
 	})
-	if u.Disabled || !t.reserve(throttle.Limit{Key: throttle.KeyOf("entry", d.Name, u.Subject, place), Failures: maxUserFailures}) {
-		return nil, ldap.ErrPassword
+	if u.Disabled {
+		return nil, fmt.Errorf("%w: the account is disabled or has expired", ldap.ErrPassword)
+	}
+	if !t.reserve(throttle.Limit{Key: throttle.KeyOf("entry", d.Name, u.Subject, place), Failures: maxUserFailures}) {
+		return nil, fmt.Errorf("%w: the password was not sent, because too many sign-ins have failed", ldap.ErrPassword)
 	}
 	groups, err := conn.GroupsOf(u)
 	if err == nil {
@@ -90,15 +131,20 @@ func (t *trial) askDirectory(ctx context.Context, d *pb.UserDirectory) (*pb.Acco
 	return &pb.Account{Name: t.found, Subject: u.Subject, Groups: groups, Places: t.placeHashes()}, err
 }
 
-// recordDirectoryUser signs in a user whom a directory has authenticated. a has all groups of the user.
-func recordDirectoryUser(ctx context.Context, m *member.Member, d *pb.UserDirectory, a *pb.Account, current bool) (res Result, err error) {
+// finishInDirectory signs in a user whom a directory has authenticated. a has all groups of the user.
+func (t *trial) finishInDirectory(ctx context.Context, d *pb.UserDirectory, a *pb.Account, current bool) (res Result, err error) {
 	invisible := func(r rune) bool { return !unicode.IsPrint(r) }
 	if len(a.Name) > maxName || len(a.Subject) > 4*maxName || strings.HasSuffix(a.Name, `\`) || strings.ContainsFunc(a.Name, invisible) {
 		return res, fmt.Errorf("the name %.80q is empty, is too long or has invisible characters: change it in the directory", a.Name)
 	}
 	a.Groups = cluster.MappedGroups(d, a.Groups)
 	hadRole := false // the sign-in of such a user is recorded, so that the user's other sessions end
-	m.DB.View(func(s *pb.State) { hadRole = len(cluster.AccountNamed(s, a.Name).GetGroups()) > 0 })
+	record := &pb.AccountSignIn{Account: a}
+	t.m.DB.View(func(s *pb.State) {
+		known := cluster.AccountNamed(s, a.Name)
+		hadRole = len(known.GetGroups()) > 0
+		record.NeedsCode = t.asksSecondFactor(s, known, cluster.GroupGrants(d, a.Groups))
+	})
 	if len(a.Groups) == 0 && !hadRole {
 		return res, ErrNoRole
 	}
@@ -106,15 +152,24 @@ func recordDirectoryUser(ctx context.Context, m *member.Member, d *pb.UserDirect
 		return res, ErrNoQuorum
 	}
 	a.Directory, a.Stamp = d.Name, NewStamp()
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_AccountSignIn{AccountSignIn: &pb.AccountSignIn{Account: a}}}); err != nil {
+	if _, err := t.m.Propose(ctx, &pb.Command{Kind: &pb.Command_AccountSignIn{AccountSignIn: record}}); err != nil {
 		return res, err
 	}
-	m.DB.View(func(s *pb.State) {
-		if stored := cluster.AccountNamed(s, a.Name); stored.GetSubject() == a.Subject && len(stored.Groups) > 0 {
-			res = Result{User: stored.Name, Stamp: stored.Stamp}
-		} else {
-			err = ErrNoRole
-		}
+	incomplete := false
+	t.m.DB.View(func(s *pb.State) {
+		t.account = proto.CloneOf(cluster.AccountNamed(s, a.Name)) // a renamed user has brought a second factor along
+		incomplete = t.asksSecondFactor(s, t.account, cluster.GroupGrants(s.UserDirectories[d.Name], a.Groups))
 	})
-	return res, err
+	switch {
+	case t.account.GetSubject() != a.Subject || len(t.account.Groups) == 0:
+		return res, ErrNoRole
+	case incomplete:
+		return t.finish(ctx, current)
+	}
+	return Result{User: t.account.Name, Stamp: t.account.Stamp}, nil
+}
+
+// asksSecondFactor reports whether the cluster checks a second factor of a directory's user, whose account may be nil.
+func (t *trial) asksSecondFactor(s *pb.State, a *pb.Account, grants []*pb.Grant) bool {
+	return !t.multiFactor && (a.GetSecondFactor() != nil || cluster.NeedsSecondFactor(s, grants))
 }

@@ -28,7 +28,7 @@ func (t *trial) reserve(limits ...throttle.Limit) bool {
 // settle reports a failed attempt to the log, the events and the other nodes, or else refunds it.
 func (t *trial) settle(err error) (failed bool) {
 	s := t.service
-	guessed := slices.ContainsFunc([]error{ErrWrong, ErrUnreachable, ErrWrongCode, ErrProvider},
+	guessed := slices.ContainsFunc([]error{ErrWrong, ErrUnreachable, ErrWrongCode, ErrLocked, ErrProvider, ErrPasswordExpired, ErrRestricted},
 		func(e error) bool { return errors.Is(err, e) })
 	if guessed {
 		s.outbox.addFailures(t.reserved)

@@ -38,6 +38,7 @@ type cachedProvider struct {
 
 // Methods are the ways to sign in that are set up.
 type Methods struct {
+	Cluster   string   // the name of the cluster
 	Passwords bool     // there are local users or LDAP directories
 	LDAP      bool     // there are LDAP directories
 	Providers []string // the directories that use OpenID Connect
@@ -50,6 +51,7 @@ func (s *Service) Methods() (methods Methods) {
 		return methods
 	}
 	m.DB.View(func(state *pb.State) {
+		methods.Cluster = state.GetCluster().GetName()
 		for name, d := range state.UserDirectories {
 			if methods.LDAP = methods.LDAP || d.Ldap != nil; d.Oidc != nil {
 				methods.Providers = append(methods.Providers, name)
@@ -131,12 +133,22 @@ func (s *Service) FinishWithProvider(ctx context.Context, from Origin, flow oidc
 		return res, ErrBusy
 	}
 	if err != nil {
-		s.log.Warn("a sign-in with OpenID Connect has failed", zap.String("directory", flow.Directory), zap.Error(err))
+		log := s.log
+		if id != nil {
+			log = log.With(zap.String("claims", id.Claims))
+		}
+		log.Warn("a sign-in with OpenID Connect has failed", zap.String("directory", flow.Directory), zap.Error(err))
 		return res, fmt.Errorf("%w: %w", ErrProvider, err)
 	}
 	t.found = AccountName(p.directory.Name, id.Name)
 	found := &pb.Account{Name: t.found, Subject: id.Subject, Groups: id.Groups}
-	if res, err = recordDirectoryUser(ctx, m, p.directory, found, current); err == nil {
+	t.multiFactor = id.MultiFactor
+	res, err = t.finishInDirectory(ctx, p.directory, found, current)
+	if errors.Is(err, ErrNoRole) {
+		s.log.Warn("a user of a provider has no role: compare the claims with `clusterctl directory list`", zap.String("user", t.found),
+			zap.String("groups_claim", p.directory.Oidc.GroupsClaim), zap.String("claims", id.Claims))
+	}
+	if err == nil && res.SignedIn() {
 		s.log.Info("a user signed in", zap.String("user", res.User), zap.String("from", from.Address))
 	}
 	return res, err

@@ -113,7 +113,7 @@ func (s *Service) recheckDirectory(m *member.Member, d *pb.UserDirectory, users 
 	} else if !o.reported {
 		o.reported = warn(m, "directory-unreachable", d.Name, fmt.Sprintf(
 			"the directory %s cannot confirm its users, who will be signed out in %.0f minutes unless it recovers: %s",
-			d.Name, s.OutageGrace.Minutes(), strings.Join(strings.Fields(failure.Error()), " "))) == nil
+			d.Name, s.OutageGrace.Minutes(), oneLine(failure))) == nil
 	}
 }
 
@@ -123,8 +123,12 @@ func lookUpAgain(conn *ldap.Conn, d *pb.UserDirectory, a *pb.Account) (groups []
 	switch {
 	case errors.Is(err, ldap.ErrNoUser):
 		return nil, "the directory no longer has the user", nil
+	case errors.Is(err, ldap.ErrAmbiguous):
+		return nil, "several entries of the directory have the user's name", nil
 	case err != nil:
 		return nil, "", err
+	case u.ExpiryUnknown && time.Since(time.UnixMilli(a.SignedInMs)) > SessionTime: // only a bind reveals an expiry
+		return nil, "the directory does not say when the account expires", nil
 	case u.Disabled:
 		return nil, "the account is disabled or has expired in the directory", nil
 	}

@@ -86,6 +86,9 @@ func changeLDAP(d *pb.UserDirectory, in *apipb.DirectoryInfo) error {
 		if s.Servers[i], err = ldap.ServerURL(typed); err != nil {
 			return err
 		}
+		if err := ldap.CheckNotGlobalCatalog(s.Servers[i]); err != nil && len(in.Servers) > 0 {
+			return err
+		}
 	}
 	const nameCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-"
 	switch {
@@ -106,10 +109,11 @@ func changeOIDC(d *pb.UserDirectory, in *apipb.DirectoryInfo) error {
 	if err != nil {
 		return err
 	}
-	if s.Issuer != "" && s.Issuer != issuer { // the IDs of users and groups are unique only within an issuer
+	if s.Issuer != "" && !oidc.SameIssuer(s.Issuer, issuer) { // the IDs of users and groups are unique only within an issuer
 		return fmt.Errorf("the issuer of %s cannot be changed: add another directory for %s", d.Name, issuer)
 	}
-	s.Issuer, s.ClientId = issuer, typedOr(in.ClientId, s.ClientId)
+	s.Issuer = cmp.Or(s.Issuer, issuer)
+	s.ClientId = typedOr(in.ClientId, s.ClientId)
 	s.NameClaim, s.GroupsClaim = typedOr(in.NameClaim, s.NameClaim, "preferred_username"), typedOr(in.GroupsClaim, s.GroupsClaim, "groups")
 	if len(in.Scopes) > 0 {
 		s.Scopes = words(in.Scopes)

@@ -1,6 +1,6 @@
 // Package signin authenticates users: local users by password and second factor, and users of directories by
 // LDAP or OpenID Connect. It limits failed attempts across nodes, and signs out users whom a directory has
-// disabled.
+// disabled. It also records the sessions of the web console, and keeps the key of its certificates.
 //
 // The console and cluster/api call it. The result of a sign-in is the name and the stamp of an account, from
 // which the caller makes a session or a certificate.
@@ -30,12 +30,18 @@ import (
 // the user exists.
 var (
 	ErrWrong       = errors.New("the name or the password is wrong, or the user is disabled")
-	ErrUnreachable = errors.New("the name or the password is wrong, or the directory cannot be reached: local users can still sign in")
-	ErrWrongCode   = errors.New("the code is wrong or was already used: enter the next one, or a recovery code")
-	ErrTooMany     = errors.New("too many sign-ins have failed: wait 15 minutes, or use a computer from which you have signed in before")
-	ErrBusy        = errors.New("too many sign-ins are in progress: try again")
-	ErrNoRole      = errors.New("your account has no role in this cluster: ask an administrator")
-	ErrNoQuorum    = errors.New("this node has no quorum, so only local users can sign in, and not with a recovery code")
+	ErrUnreachable = errors.New("the name or the password is wrong, or the directory cannot be reached: local users can still sign in, " +
+		"and users of another directory with its name in front of theirs")
+	ErrWrongCode = errors.New("the code is wrong or was already used: enter the next one, or a recovery code")
+	ErrTooMany   = errors.New("too many sign-ins have failed: wait 15 minutes, or use a computer from which you have signed in before")
+	ErrBusy      = errors.New("too many sign-ins are in progress: try again")
+	ErrNoRole    = errors.New("your account has no role in this cluster: ask an administrator")
+	ErrNoQuorum  = errors.New("this node has no quorum, so only local users can sign in, and not with a recovery code")
+	ErrLocked    = errors.New("your second factor is locked after too many wrong codes: enter a recovery code, or have an " +
+		"administrator or root on a node run `clusterctl user set NAME --unlock`")
+	ErrWrongNewCode    = errors.New("the code is wrong: enter the current one, and check the clock of the phone")
+	ErrPasswordExpired = errors.New("your password has expired or must be changed: change it in the directory first")
+	ErrRestricted      = errors.New("the directory does not let you sign in at this time or from here: ask its administrator")
 )
 
 const (
@@ -71,6 +77,9 @@ type Service struct {
 	outbox         outbox
 	summary        summary
 	providers      providers
+	activity       activity
+	wrongCodes     wrongCodes
+	recording      chan struct{} // a lock, held by Record
 
 	mu        sync.Mutex
 	usedSteps map[string]uint64 // by user: the latest TOTP step that was used without quorum; guarded by mu
@@ -86,6 +95,7 @@ func New(joined func() (*member.Member, error), log *zap.Logger) *Service {
 	return &Service{
 		RecheckEvery: time.Minute, OutageGrace: time.Hour, joined: joined, log: log, usual: newGates(), strange: newGates(),
 		outbox: outbox{wake: make(chan struct{}, 1)}, summary: summary{wake: make(chan struct{}, 1)}, usedSteps: map[string]uint64{},
+		recording: make(chan struct{}, 1),
 	}
 }
 
@@ -94,6 +104,7 @@ func (s *Service) Run(m *member.Member) {
 	var all sync.WaitGroup
 	all.Go(func() { s.sendReports(m) })
 	all.Go(func() { s.recordFailures(m) })
+	all.Go(func() { s.recordPeriodically(m) })
 	s.recheckDirectories(m)
 	all.Wait()
 }
@@ -117,8 +128,11 @@ type Attempt struct {
 	Origin
 	Name, Password string
 	Code           string // of the second factor
-	// Stamp replaces Password in the second step of a sign-in. It is from the Result of the first step, and
-	// the caller must have protected it against forgery.
+	// NewKey is the TOTP key to which Code belongs, if the user sets up a second factor.
+	NewKey string
+	// User and Stamp replace Password in the second step of a sign-in. They are from the Result of the first step, and
+	// the caller must have protected them against forgery.
+	User  string
 	Stamp []byte
 }
 
@@ -128,7 +142,17 @@ type Result struct {
 	Stamp []byte
 	// NeedsCode means that the user is not signed in yet: repeat the attempt with a code.
 	NeedsCode bool
+	// NeedsEnrolment means that the user is not signed in yet: repeat the attempt with a new key and its code.
+	NeedsEnrolment bool
+	// RecoveryCodes belong to the second factor that the attempt has set up.
+	RecoveryCodes []string
+	// Provisional means that the user lacks a second factor that cannot be set up without quorum. The sign-in is valid only
+	// until the quorum is back.
+	Provisional bool
 }
+
+// SignedIn reports whether the sign-in is complete.
+func (r Result) SignedIn() bool { return !r.NeedsCode && !r.NeedsEnrolment }
 
 // SignIn authenticates a local user, or a user of an LDAP directory.
 func (s *Service) SignIn(ctx context.Context, a Attempt) (Result, error) {
@@ -155,7 +179,7 @@ func (s *Service) SignIn(ctx context.Context, a Attempt) (Result, error) {
 		case <-ctx.Done():
 		}
 	}
-	if err == nil && !res.NeedsCode {
+	if err == nil && res.SignedIn() {
 		s.log.Info("a user signed in", zap.String("user", res.User), zap.String("from", a.Address))
 	}
 	return res, err
@@ -176,18 +200,42 @@ func (s *Service) HashPassword(ctx context.Context, password string) (hash strin
 	return hash, nil
 }
 
-// ConfirmPassword checks the password of a local user who is signed in, and returns a copy of the account.
+// ConfirmPassword checks the password of a user who is signed in, and returns a copy of the account.
 // Wrong passwords are limited too, because the session may have been stolen.
 func (s *Service) ConfirmPassword(ctx context.Context, m *member.Member, user, password string) (*pb.Account, error) {
 	t := &trial{Attempt: Attempt{Password: password}, service: s, m: m, place: "session"}
-	m.DB.View(func(state *pb.State) { t.local = proto.CloneOf(state.Accounts[user]) })
+	var directory *pb.UserDirectory
+	m.DB.View(func(state *pb.State) {
+		t.account = proto.CloneOf(state.Accounts[user])
+		directory = proto.CloneOf(state.UserDirectories[t.account.GetDirectory()])
+	})
 	if len(password) > credential.MaxPasswordBytes {
 		return nil, ErrWrong
 	}
-	if !t.reserve(throttle.Limit{Key: throttle.KeyOf("session", user), Failures: maxUserFailures}) {
+	if !t.reserve(sessionLimit(user)) {
 		return nil, ErrTooMany
 	}
-	err := t.checkLocalPassword(ctx)
+	var err error
+	if directory.GetLdap() != nil {
+		err = t.confirmInDirectory(ctx, directory)
+	} else {
+		err = t.checkLocalPassword(ctx)
+	}
 	t.settle(err)
-	return t.local, err
+	return t.account, err
+}
+
+// ConfirmCode checks a code of a user who is signed in, and is about to replace or remove the second factor.
+func (s *Service) ConfirmCode(ctx context.Context, m *member.Member, account *pb.Account, code string) error {
+	t := &trial{Attempt: Attempt{Code: code}, service: s, m: m, account: account}
+	if !t.reserve(sessionLimit(account.Name)) {
+		return ErrTooMany
+	}
+	err := t.checkCode(ctx, &pb.AccountSignIn{})
+	t.settle(err)
+	return err
+}
+
+func sessionLimit(user string) throttle.Limit {
+	return throttle.Limit{Key: throttle.KeyOf("session", user), Failures: maxUserFailures}
 }

@@ -69,19 +69,22 @@ type trial struct {
 	m       *member.Member
 	login   login
 
-	local       *pb.Account         // a copy of the local user with the typed name, or nil
+	account     *pb.Account         // a copy of the local user with the typed name, or of the user whose first factor was right
 	directories []*pb.UserDirectory // copies of the LDAP directories in which the name may be
 	place       string              // the origin, if it is a usual place of the user
 	found       string              // the name of the user whom a directory has found
+	multiFactor bool                // a provider has checked a second factor
 	reserved    []throttle.Limit
 }
 
 // load reads what the attempt needs from the replica.
 func (t *trial) load() {
-	t.local, t.directories, t.place = nil, nil, ""
+	t.account, t.directories, t.place = nil, nil, ""
 	t.m.DB.View(func(s *pb.State) {
-		if a := cluster.AccountNamed(s, t.login.user); a != nil && a.Directory == "" && t.login.unqualified() {
-			t.local = proto.CloneOf(a)
+		if t.Stamp != nil {
+			t.account = proto.CloneOf(s.Accounts[t.User])
+		} else if a := cluster.AccountNamed(s, t.login.user); a != nil && a.Directory == "" && t.login.unqualified() {
+			t.account = proto.CloneOf(a)
 		}
 		var others []*pb.UserDirectory
 		for _, name := range slices.Sorted(maps.Keys(s.UserDirectories)) {
@@ -98,7 +101,7 @@ func (t *trial) load() {
 		}
 		t.place = t.usualPlace(func(hash []byte) bool {
 			for _, a := range s.Accounts {
-				if (t.local == nil && a.Directory != "" || a.Name == t.local.GetName()) && hasPlace(a, hash) {
+				if (t.account == nil && a.Directory != "" || a.Name == t.account.GetName()) && hasPlace(a, hash) {
 					return true
 				}
 			}
@@ -167,8 +170,8 @@ func (t *trial) gates() gates {
 // knownName returns the name of the user for logs and events. It is empty for an unknown name, which may be a
 // password.
 func (t *trial) knownName() string {
-	if t.local != nil {
-		return t.local.Name
+	if t.account != nil {
+		return t.account.Name
 	}
 	return t.found
 }
@@ -177,10 +180,10 @@ func (t *trial) run(ctx context.Context) (Result, error) {
 	current := isCurrent(ctx, t.m)
 	t.load() // the user may have been added on another node a moment ago
 	if t.Stamp != nil {
-		if t.local == nil || !bytes.Equal(t.Stamp, t.local.Stamp) {
+		if t.account == nil || !bytes.Equal(t.Stamp, t.account.Stamp) {
 			return Result{}, ErrWrong
 		}
-		return t.finishLocal(ctx, current)
+		return t.finish(ctx, current)
 	}
 	// Samba ignores what follows a NUL in a filter, even if that is escaped.
 	if t.Password == "" || t.login.user == "" || strings.ContainsFunc(t.login.user+t.login.domain, unicode.IsControl) {
@@ -190,7 +193,7 @@ func (t *trial) run(ctx context.Context) (Result, error) {
 	// duration nor the error reveals that.
 	if t.login.unqualified() {
 		if err := t.checkLocalPassword(ctx); err == nil {
-			return t.finishLocal(ctx, current)
+			return t.finish(ctx, current)
 		} else if !errors.Is(err, ErrWrong) {
 			return Result{}, err
 		}
@@ -205,6 +208,10 @@ const currentTimeout = 8 * time.Second
 func isCurrent(ctx context.Context, m *member.Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, currentTimeout)
 	defer cancel()
+	return hasQuorum(m) && m.Barrier(ctx) == nil
+}
+
+func hasQuorum(m *member.Member) bool {
 	votes := m.Votes()
-	return votes.Have >= votes.Needed && m.Barrier(ctx) == nil
+	return votes.Have >= votes.Needed
 }

@@ -92,6 +92,24 @@ const (
 	// AccountServiceDirectoryLookupProcedure is the fully-qualified name of the AccountService's
 	// DirectoryLookup RPC.
 	AccountServiceDirectoryLookupProcedure = "/quorate.api.v1.AccountService/DirectoryLookup"
+	// AccountServiceDirectoryCheckProcedure is the fully-qualified name of the AccountService's
+	// DirectoryCheck RPC.
+	AccountServiceDirectoryCheckProcedure = "/quorate.api.v1.AccountService/DirectoryCheck"
+	// AccountServiceDirectoryProbeProcedure is the fully-qualified name of the AccountService's
+	// DirectoryProbe RPC.
+	AccountServiceDirectoryProbeProcedure = "/quorate.api.v1.AccountService/DirectoryProbe"
+	// AccountServiceSignInPolicyShowProcedure is the fully-qualified name of the AccountService's
+	// SignInPolicyShow RPC.
+	AccountServiceSignInPolicyShowProcedure = "/quorate.api.v1.AccountService/SignInPolicyShow"
+	// AccountServiceSignInPolicySetProcedure is the fully-qualified name of the AccountService's
+	// SignInPolicySet RPC.
+	AccountServiceSignInPolicySetProcedure = "/quorate.api.v1.AccountService/SignInPolicySet"
+	// AccountServiceSessionListProcedure is the fully-qualified name of the AccountService's
+	// SessionList RPC.
+	AccountServiceSessionListProcedure = "/quorate.api.v1.AccountService/SessionList"
+	// AccountServiceSessionEndProcedure is the fully-qualified name of the AccountService's SessionEnd
+	// RPC.
+	AccountServiceSessionEndProcedure = "/quorate.api.v1.AccountService/SessionEnd"
 	// AccountServiceSignInReportProcedure is the fully-qualified name of the AccountService's
 	// SignInReport RPC.
 	AccountServiceSignInReportProcedure = "/quorate.api.v1.AccountService/SignInReport"
@@ -802,6 +820,18 @@ type AccountServiceClient interface {
 	DirectoryGrant(context.Context, *connect.Request[apipb.DirectoryGrantRequest]) (*connect.Response[apipb.DirectoryInfo], error)
 	// DirectoryLookup looks up a user in an LDAP directory, and returns the roles that the user would get.
 	DirectoryLookup(context.Context, *connect.Request[apipb.DirectoryLookupRequest]) (*connect.Response[apipb.DirectoryLookupResponse], error)
+	// DirectoryCheck has every node connect to every server of a directory.
+	DirectoryCheck(context.Context, *connect.Request[apipb.DirectoryCheckRequest]) (*connect.Response[apipb.DirectoryCheckResponse], error)
+	// DirectoryProbe has another node connect to every server of a directory with the given settings.
+	DirectoryProbe(context.Context, *connect.Request[apipb.DirectorySetRequest]) (*connect.Response[apipb.DirectoryCheckResponse], error)
+	// SignInPolicyShow returns the rules for second factors and sessions.
+	SignInPolicyShow(context.Context, *connect.Request[apipb.SignInPolicyShowRequest]) (*connect.Response[apipb.SignInPolicyInfo], error)
+	// SignInPolicySet changes the rules for second factors and sessions.
+	SignInPolicySet(context.Context, *connect.Request[apipb.SignInPolicySetRequest]) (*connect.Response[apipb.SignInPolicyInfo], error)
+	// SessionList lists the sessions and access files of the caller. Administrators may name another user.
+	SessionList(context.Context, *connect.Request[apipb.SessionListRequest]) (*connect.Response[apipb.SessionListResponse], error)
+	// SessionEnd ends sessions and access files of the caller, and returns them. Administrators may name another user.
+	SessionEnd(context.Context, *connect.Request[apipb.SessionEndRequest]) (*connect.Response[apipb.SessionListResponse], error)
 	// SignInReport reports failed sign-ins and used codes to another node.
 	SignInReport(context.Context, *connect.Request[apipb.SignInReportRequest]) (*connect.Response[apipb.SignInReportResponse], error)
 }
@@ -889,6 +919,42 @@ func NewAccountServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(accountServiceMethods.ByName("DirectoryLookup")),
 			connect.WithClientOptions(opts...),
 		),
+		directoryCheck: connect.NewClient[apipb.DirectoryCheckRequest, apipb.DirectoryCheckResponse](
+			httpClient,
+			baseURL+AccountServiceDirectoryCheckProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("DirectoryCheck")),
+			connect.WithClientOptions(opts...),
+		),
+		directoryProbe: connect.NewClient[apipb.DirectorySetRequest, apipb.DirectoryCheckResponse](
+			httpClient,
+			baseURL+AccountServiceDirectoryProbeProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("DirectoryProbe")),
+			connect.WithClientOptions(opts...),
+		),
+		signInPolicyShow: connect.NewClient[apipb.SignInPolicyShowRequest, apipb.SignInPolicyInfo](
+			httpClient,
+			baseURL+AccountServiceSignInPolicyShowProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("SignInPolicyShow")),
+			connect.WithClientOptions(opts...),
+		),
+		signInPolicySet: connect.NewClient[apipb.SignInPolicySetRequest, apipb.SignInPolicyInfo](
+			httpClient,
+			baseURL+AccountServiceSignInPolicySetProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("SignInPolicySet")),
+			connect.WithClientOptions(opts...),
+		),
+		sessionList: connect.NewClient[apipb.SessionListRequest, apipb.SessionListResponse](
+			httpClient,
+			baseURL+AccountServiceSessionListProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("SessionList")),
+			connect.WithClientOptions(opts...),
+		),
+		sessionEnd: connect.NewClient[apipb.SessionEndRequest, apipb.SessionListResponse](
+			httpClient,
+			baseURL+AccountServiceSessionEndProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("SessionEnd")),
+			connect.WithClientOptions(opts...),
+		),
 		signInReport: connect.NewClient[apipb.SignInReportRequest, apipb.SignInReportResponse](
 			httpClient,
 			baseURL+AccountServiceSignInReportProcedure,
@@ -912,6 +978,12 @@ type accountServiceClient struct {
 	directoryRemove    *connect.Client[apipb.DirectoryRemoveRequest, apipb.DirectoryRemoveResponse]
 	directoryGrant     *connect.Client[apipb.DirectoryGrantRequest, apipb.DirectoryInfo]
 	directoryLookup    *connect.Client[apipb.DirectoryLookupRequest, apipb.DirectoryLookupResponse]
+	directoryCheck     *connect.Client[apipb.DirectoryCheckRequest, apipb.DirectoryCheckResponse]
+	directoryProbe     *connect.Client[apipb.DirectorySetRequest, apipb.DirectoryCheckResponse]
+	signInPolicyShow   *connect.Client[apipb.SignInPolicyShowRequest, apipb.SignInPolicyInfo]
+	signInPolicySet    *connect.Client[apipb.SignInPolicySetRequest, apipb.SignInPolicyInfo]
+	sessionList        *connect.Client[apipb.SessionListRequest, apipb.SessionListResponse]
+	sessionEnd         *connect.Client[apipb.SessionEndRequest, apipb.SessionListResponse]
 	signInReport       *connect.Client[apipb.SignInReportRequest, apipb.SignInReportResponse]
 }
 
@@ -975,6 +1047,36 @@ func (c *accountServiceClient) DirectoryLookup(ctx context.Context, req *connect
 	return c.directoryLookup.CallUnary(ctx, req)
 }
 
+// DirectoryCheck calls quorate.api.v1.AccountService.DirectoryCheck.
+func (c *accountServiceClient) DirectoryCheck(ctx context.Context, req *connect.Request[apipb.DirectoryCheckRequest]) (*connect.Response[apipb.DirectoryCheckResponse], error) {
+	return c.directoryCheck.CallUnary(ctx, req)
+}
+
+// DirectoryProbe calls quorate.api.v1.AccountService.DirectoryProbe.
+func (c *accountServiceClient) DirectoryProbe(ctx context.Context, req *connect.Request[apipb.DirectorySetRequest]) (*connect.Response[apipb.DirectoryCheckResponse], error) {
+	return c.directoryProbe.CallUnary(ctx, req)
+}
+
+// SignInPolicyShow calls quorate.api.v1.AccountService.SignInPolicyShow.
+func (c *accountServiceClient) SignInPolicyShow(ctx context.Context, req *connect.Request[apipb.SignInPolicyShowRequest]) (*connect.Response[apipb.SignInPolicyInfo], error) {
+	return c.signInPolicyShow.CallUnary(ctx, req)
+}
+
+// SignInPolicySet calls quorate.api.v1.AccountService.SignInPolicySet.
+func (c *accountServiceClient) SignInPolicySet(ctx context.Context, req *connect.Request[apipb.SignInPolicySetRequest]) (*connect.Response[apipb.SignInPolicyInfo], error) {
+	return c.signInPolicySet.CallUnary(ctx, req)
+}
+
+// SessionList calls quorate.api.v1.AccountService.SessionList.
+func (c *accountServiceClient) SessionList(ctx context.Context, req *connect.Request[apipb.SessionListRequest]) (*connect.Response[apipb.SessionListResponse], error) {
+	return c.sessionList.CallUnary(ctx, req)
+}
+
+// SessionEnd calls quorate.api.v1.AccountService.SessionEnd.
+func (c *accountServiceClient) SessionEnd(ctx context.Context, req *connect.Request[apipb.SessionEndRequest]) (*connect.Response[apipb.SessionListResponse], error) {
+	return c.sessionEnd.CallUnary(ctx, req)
+}
+
 // SignInReport calls quorate.api.v1.AccountService.SignInReport.
 func (c *accountServiceClient) SignInReport(ctx context.Context, req *connect.Request[apipb.SignInReportRequest]) (*connect.Response[apipb.SignInReportResponse], error) {
 	return c.signInReport.CallUnary(ctx, req)
@@ -1007,6 +1109,18 @@ type AccountServiceHandler interface {
 	DirectoryGrant(context.Context, *connect.Request[apipb.DirectoryGrantRequest]) (*connect.Response[apipb.DirectoryInfo], error)
 	// DirectoryLookup looks up a user in an LDAP directory, and returns the roles that the user would get.
 	DirectoryLookup(context.Context, *connect.Request[apipb.DirectoryLookupRequest]) (*connect.Response[apipb.DirectoryLookupResponse], error)
+	// DirectoryCheck has every node connect to every server of a directory.
+	DirectoryCheck(context.Context, *connect.Request[apipb.DirectoryCheckRequest]) (*connect.Response[apipb.DirectoryCheckResponse], error)
+	// DirectoryProbe has another node connect to every server of a directory with the given settings.
+	DirectoryProbe(context.Context, *connect.Request[apipb.DirectorySetRequest]) (*connect.Response[apipb.DirectoryCheckResponse], error)
+	// SignInPolicyShow returns the rules for second factors and sessions.
+	SignInPolicyShow(context.Context, *connect.Request[apipb.SignInPolicyShowRequest]) (*connect.Response[apipb.SignInPolicyInfo], error)
+	// SignInPolicySet changes the rules for second factors and sessions.
+	SignInPolicySet(context.Context, *connect.Request[apipb.SignInPolicySetRequest]) (*connect.Response[apipb.SignInPolicyInfo], error)
+	// SessionList lists the sessions and access files of the caller. Administrators may name another user.
+	SessionList(context.Context, *connect.Request[apipb.SessionListRequest]) (*connect.Response[apipb.SessionListResponse], error)
+	// SessionEnd ends sessions and access files of the caller, and returns them. Administrators may name another user.
+	SessionEnd(context.Context, *connect.Request[apipb.SessionEndRequest]) (*connect.Response[apipb.SessionListResponse], error)
 	// SignInReport reports failed sign-ins and used codes to another node.
 	SignInReport(context.Context, *connect.Request[apipb.SignInReportRequest]) (*connect.Response[apipb.SignInReportResponse], error)
 }
@@ -1090,6 +1204,42 @@ func NewAccountServiceHandler(svc AccountServiceHandler, opts ...connect.Handler
 		connect.WithSchema(accountServiceMethods.ByName("DirectoryLookup")),
 		connect.WithHandlerOptions(opts...),
 	)
+	accountServiceDirectoryCheckHandler := connect.NewUnaryHandler(
+		AccountServiceDirectoryCheckProcedure,
+		svc.DirectoryCheck,
+		connect.WithSchema(accountServiceMethods.ByName("DirectoryCheck")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceDirectoryProbeHandler := connect.NewUnaryHandler(
+		AccountServiceDirectoryProbeProcedure,
+		svc.DirectoryProbe,
+		connect.WithSchema(accountServiceMethods.ByName("DirectoryProbe")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceSignInPolicyShowHandler := connect.NewUnaryHandler(
+		AccountServiceSignInPolicyShowProcedure,
+		svc.SignInPolicyShow,
+		connect.WithSchema(accountServiceMethods.ByName("SignInPolicyShow")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceSignInPolicySetHandler := connect.NewUnaryHandler(
+		AccountServiceSignInPolicySetProcedure,
+		svc.SignInPolicySet,
+		connect.WithSchema(accountServiceMethods.ByName("SignInPolicySet")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceSessionListHandler := connect.NewUnaryHandler(
+		AccountServiceSessionListProcedure,
+		svc.SessionList,
+		connect.WithSchema(accountServiceMethods.ByName("SessionList")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceSessionEndHandler := connect.NewUnaryHandler(
+		AccountServiceSessionEndProcedure,
+		svc.SessionEnd,
+		connect.WithSchema(accountServiceMethods.ByName("SessionEnd")),
+		connect.WithHandlerOptions(opts...),
+	)
 	accountServiceSignInReportHandler := connect.NewUnaryHandler(
 		AccountServiceSignInReportProcedure,
 		svc.SignInReport,
@@ -1122,6 +1272,18 @@ func NewAccountServiceHandler(svc AccountServiceHandler, opts ...connect.Handler
 			accountServiceDirectoryGrantHandler.ServeHTTP(w, r)
 		case AccountServiceDirectoryLookupProcedure:
 			accountServiceDirectoryLookupHandler.ServeHTTP(w, r)
+		case AccountServiceDirectoryCheckProcedure:
+			accountServiceDirectoryCheckHandler.ServeHTTP(w, r)
+		case AccountServiceDirectoryProbeProcedure:
+			accountServiceDirectoryProbeHandler.ServeHTTP(w, r)
+		case AccountServiceSignInPolicyShowProcedure:
+			accountServiceSignInPolicyShowHandler.ServeHTTP(w, r)
+		case AccountServiceSignInPolicySetProcedure:
+			accountServiceSignInPolicySetHandler.ServeHTTP(w, r)
+		case AccountServiceSessionListProcedure:
+			accountServiceSessionListHandler.ServeHTTP(w, r)
+		case AccountServiceSessionEndProcedure:
+			accountServiceSessionEndHandler.ServeHTTP(w, r)
 		case AccountServiceSignInReportProcedure:
 			accountServiceSignInReportHandler.ServeHTTP(w, r)
 		default:
@@ -1179,6 +1341,30 @@ func (UnimplementedAccountServiceHandler) DirectoryGrant(context.Context, *conne
 
 func (UnimplementedAccountServiceHandler) DirectoryLookup(context.Context, *connect.Request[apipb.DirectoryLookupRequest]) (*connect.Response[apipb.DirectoryLookupResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.DirectoryLookup is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) DirectoryCheck(context.Context, *connect.Request[apipb.DirectoryCheckRequest]) (*connect.Response[apipb.DirectoryCheckResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.DirectoryCheck is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) DirectoryProbe(context.Context, *connect.Request[apipb.DirectorySetRequest]) (*connect.Response[apipb.DirectoryCheckResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.DirectoryProbe is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) SignInPolicyShow(context.Context, *connect.Request[apipb.SignInPolicyShowRequest]) (*connect.Response[apipb.SignInPolicyInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.SignInPolicyShow is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) SignInPolicySet(context.Context, *connect.Request[apipb.SignInPolicySetRequest]) (*connect.Response[apipb.SignInPolicyInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.SignInPolicySet is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) SessionList(context.Context, *connect.Request[apipb.SessionListRequest]) (*connect.Response[apipb.SessionListResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.SessionList is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) SessionEnd(context.Context, *connect.Request[apipb.SessionEndRequest]) (*connect.Response[apipb.SessionListResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.SessionEnd is not implemented"))
 }
 
 func (UnimplementedAccountServiceHandler) SignInReport(context.Context, *connect.Request[apipb.SignInReportRequest]) (*connect.Response[apipb.SignInReportResponse], error) {

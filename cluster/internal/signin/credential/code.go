@@ -64,11 +64,12 @@ func StepOfCode(key, code string, now time.Time) (step uint64) {
 	return step
 }
 
-// NewRecoveryCodes returns codes of 80 random bits each, and their hashes.
+// NewRecoveryCodes returns codes of 120 random bits each, and their hashes. From 112 bits on, a hash needs no salt (OWASP
+// ASVS 5.0, 6.5.2).
 func NewRecoveryCodes() (codes []string, hashes [][]byte) {
 	for range recoveryCodes {
 		text := rand.Text()
-		code := text[:4] + "-" + text[4:8] + "-" + text[8:12] + "-" + text[12:16]
+		code := strings.Join([]string{text[:4], text[4:8], text[8:12], text[12:16], text[16:20], text[20:24]}, "-")
 		codes, hashes = append(codes, code), append(hashes, HashRecoveryCode(code))
 	}
 	return codes, hashes

@@ -36,8 +36,9 @@ const (
 
 const parametersFormat = "m=%d,t=%d,p=1"
 
-// CheckNewPassword returns an error if a user may not choose a password. The error does not contain it.
-func CheckNewPassword(user, password string) error {
+// CheckNewPassword returns an error if a user may not choose a password. The error does not contain it. otherNames are
+// names that a stranger would try besides the user's.
+func CheckNewPassword(user, password string, otherNames ...string) error {
 	length := utf8.RuneCountInString(norm.NFKC.String(password))
 	switch {
 	case len(password) > MaxPasswordBytes:
@@ -48,6 +49,10 @@ func CheckNewPassword(user, password string) error {
 		return fmt.Errorf("the password has %d characters: use at least %d", length, MinPasswordLength)
 	case strings.EqualFold(strings.TrimSpace(password), user):
 		return errors.New("the password is the name of the user: choose another")
+	case isCommon(password):
+		return errors.New("the password is one of the most common ones: choose another, for example several unrelated words")
+	case consistsOfContext(password, append([]string{user}, otherNames...)):
+		return errors.New("the password is easy to guess from the name of the user, the cluster, a role or this product: choose another")
 	}
 	return nil
 }

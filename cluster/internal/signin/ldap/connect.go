@@ -55,6 +55,16 @@ func ServerURL(text string) (string, error) {
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host}).String(), nil
 }
 
+// CheckNotGlobalCatalog refuses a URL from ServerURL that has a port of Active Directory's global catalog. The catalog has only
+// some attributes, and accountExpires is not among them (Active Directory Schema, "Account-Expires attribute").
+func CheckNotGlobalCatalog(server string) error {
+	if strings.HasSuffix(server, ":3268") || strings.HasSuffix(server, ":3269") {
+		return fmt.Errorf("%s is a global catalog, which does not know when accounts expire: name the domain controller without the port",
+			server)
+	}
+	return nil
+}
+
 // Conn is a connection to one server of a directory, bound as the directory's bind user.
 type Conn struct {
 	conn     *ldap.Conn
@@ -75,7 +85,7 @@ func Connect(ctx context.Context, d *pb.UserDirectory) (*Conn, error) {
 		var tryNext <-chan time.Time
 		if started < len(servers) {
 			go func(server string) {
-				conn, err := connectTo(ctx, server, d)
+				conn, err := ConnectTo(ctx, server, d)
 				if err != nil {
 					err = fmt.Errorf("%s: %w", server, err)
 				}
@@ -103,7 +113,8 @@ func Connect(ctx context.Context, d *pb.UserDirectory) (*Conn, error) {
 	return nil, fmt.Errorf("no server can be used: %w", errors.Join(errs...))
 }
 
-func connectTo(ctx context.Context, server string, d *pb.UserDirectory) (*Conn, error) {
+// ConnectTo is like Connect, for one server.
+func ConnectTo(ctx context.Context, server string, d *pb.UserDirectory) (*Conn, error) {
 	u, err := url.Parse(server)
 	if err != nil {
 		return nil, err
@@ -142,7 +153,8 @@ func connectTo(ctx context.Context, server string, d *pb.UserDirectory) (*Conn, 
 	}
 	if err == nil {
 		if err = c.conn.Bind(d.Ldap.BindUser, d.Secret); ldap.IsErrorWithCode(err, ldap.LDAPResultInvalidCredentials) {
-			err = fmt.Errorf("it refuses the bind user %s or its password: check --bind-user and --secret-file", d.Ldap.BindUser)
+			err = fmt.Errorf("it refuses the bind user %s or its password: check --bind-user and --secret-file (%s)",
+				d.Ldap.BindUser, reasonOf(err, d.Secret).Error())
 		}
 	}
 	if err != nil {
@@ -173,7 +185,7 @@ func (c *Conn) CheckPassword(u *User, password string) error {
 	}
 	err := c.conn.Bind(u.DN, password)
 	if err != nil && !ldap.IsErrorAnyOf(err, ldap.ErrorNetwork, ldap.LDAPResultBusy, ldap.LDAPResultUnavailable) {
-		return ErrPassword
+		return fmt.Errorf("%w: %w", ErrPassword, reasonOf(err, password))
 	}
 	return err
 }

@@ -12,8 +12,11 @@ import (
 	"github.com/go-ldap/ldap/v3"
 )
 
-// ErrNoUser means that no user, or more than one, has a name or an ID.
+// ErrNoUser means that no user has a name or an ID.
 var ErrNoUser = errors.New("the directory has no such user")
+
+// ErrAmbiguous means that several entries have a name.
+var ErrAmbiguous = errors.New("several entries have the name")
 
 // User is an entry of a person.
 type User struct {
@@ -24,6 +27,8 @@ type User struct {
 	// Disabled is also set for an account that has expired. It is not set for one that is locked after wrong
 	// passwords, because a stranger can cause that.
 	Disabled bool
+	// ExpiryUnknown means that Active Directory has not sent accountExpires, as a global catalog does not.
+	ExpiryUnknown bool
 
 	entry *ldap.Entry
 }
@@ -74,8 +79,12 @@ func (c *Conn) findOne(filter string) (*User, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(entries) != 1 {
+	if len(entries) == 0 {
 		return nil, ErrNoUser
+	}
+	if len(entries) > 1 {
+		return nil, fmt.Errorf("%w, such as %q and %q: choose a --base that contains only one of them",
+			ErrAmbiguous, entries[0].DN, entries[1].DN)
 	}
 	e := entries[0]
 	if c.settings.ActiveDirectory {
@@ -109,10 +118,11 @@ func activeDirectoryUser(e *ldap.Entry, now time.Time) (*User, error) {
 	if !valid || err != nil {
 		return nil, fmt.Errorf("the bind user cannot read objectSid and userAccountControl of %s: allow it to read the users' properties", e.DN)
 	}
-	expires, _ := strconv.ParseInt(e.GetEqualFoldAttributeValue("accountExpires"), 10, 64)
+	expires, expiryErr := strconv.ParseInt(e.GetEqualFoldAttributeValue("accountExpires"), 10, 64)
 	expired := expires > 0 && expires/ticksPerSecond-secondsUntil1970 <= now.Unix()
 	return &User{
 		Name: e.GetEqualFoldAttributeValue("sAMAccountName"), DN: e.DN, Subject: sid, Disabled: control&accountDisabled != 0 || expired,
+		ExpiryUnknown: expiryErr != nil,
 	}, nil
 }
 

@@ -1,6 +1,6 @@
 // Package oidc signs users in with an OpenID Connect provider, by the authorization code flow with PKCE.
 //
-// Package signin calls it. It reads the user's name and groups from the ID token, and keeps no token.
+// Package signin calls it. It reads the user's name and groups from the ID token and from UserInfo, and keeps no token.
 package oidc
 
 import (
@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +34,8 @@ type Provider struct {
 	provider  *oidc.Provider
 	client    *http.Client
 	directory *pb.UserDirectory
+	// sendsIssuer means that the provider names itself in each authorization response.
+	sendsIssuer bool
 }
 
 // httpsOnly is a transport that refuses unencrypted URLs, which a provider's configuration or a redirect may
@@ -61,6 +64,20 @@ func IssuerURL(text string) (string, error) {
 	return issuer, nil
 }
 
+// SameIssuer reports whether two issuers have their configuration at the same URL, which omits a final slash (OpenID Connect
+// Discovery 1.0, section 4.1).
+func SameIssuer(a, b string) bool { return strings.TrimSuffix(a, "/") == strings.TrimSuffix(b, "/") }
+
+// CompleteIssuer is like Discover for an issuer that was typed. It adds or removes a final slash, as the provider has it.
+func CompleteIssuer(ctx context.Context, d *pb.UserDirectory) error {
+	_, err := Discover(ctx, d)
+	if mismatch, is := errors.AsType[*oidc.IssuerMismatchError](err); is && SameIssuer(mismatch.Discovered, d.Oidc.Issuer) {
+		d.Oidc.Issuer = mismatch.Discovered
+		_, err = Discover(ctx, d)
+	}
+	return err
+}
+
 // Discover reads the configuration of a directory's provider.
 func Discover(ctx context.Context, d *pb.UserDirectory) (*Provider, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
@@ -76,17 +93,40 @@ func Discover(ctx context.Context, d *pb.UserDirectory) (*Provider, error) {
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 		return nil, fmt.Errorf("%w: give the provider's CA certificate with --ca-file", err)
 	}
+	if mismatch, is := errors.AsType[*oidc.IssuerMismatchError](err); is {
+		mismatch.Discovered = fmt.Sprintf("%.300s", mismatch.Discovered)
+		return nil, fmt.Errorf("%w: give the provider's own with --issuer", mismatch)
+	}
 	if err != nil { // the error can contain a whole web page
 		return nil, fmt.Errorf("cannot read the configuration of %s: %.300s", d.Oidc.Issuer, strings.Join(strings.Fields(err.Error()), " "))
 	}
 	if !strings.HasPrefix(provider.Endpoint().AuthURL, "https://") {
 		return nil, fmt.Errorf("the authorization endpoint of %s does not use https", d.Oidc.Issuer)
 	}
-	return &Provider{provider, client, d}, nil
+	var metadata map[string]any
+	if err := provider.Claims(&metadata); err != nil {
+		return nil, err
+	}
+	sendsIssuer, _ := metadata["authorization_response_iss_parameter_supported"].(bool)
+	return &Provider{provider, client, d, sendsIssuer}, nil
 }
 
 // Flow holds the secrets of one sign-in. The browser keeps them until it returns from the provider.
-type Flow struct{ Directory, RedirectURL, State, Nonce, Verifier string }
+type Flow struct {
+	Directory, RedirectURL, State, Nonce, Verifier string
+	// Issuer is empty if a node of an older version began the sign-in.
+	Issuer      string
+	SendsIssuer bool
+}
+
+// IsResponseOfIssuer reports whether the parameters of an authorization response name the provider that was asked, or may omit
+// it (RFC 9207, section 2.4). Otherwise the code of one provider could be sent to another.
+func (f Flow) IsResponseOfIssuer(response url.Values) bool {
+	if !response.Has("iss") {
+		return !f.SendsIssuer
+	}
+	return f.Issuer == "" || slices.Equal(response["iss"], []string{f.Issuer})
+}
 
 func (p *Provider) config(f Flow) *oauth2.Config {
 	return &oauth2.Config{
@@ -97,17 +137,15 @@ func (p *Provider) config(f Flow) *oauth2.Config {
 
 // Begin starts a sign-in. It returns the provider's URL, to which the browser goes.
 func (p *Provider) Begin(redirectURL string) (Flow, string) {
-	f := Flow{p.directory.Name, redirectURL, rand.Text(), rand.Text(), oauth2.GenerateVerifier()}
+	f := Flow{
+		Directory: p.directory.Name, RedirectURL: redirectURL, State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(),
+		Issuer: p.directory.Oidc.Issuer, SendsIssuer: p.sendsIssuer,
+	}
 	return f, p.config(f).AuthCodeURL(f.State, oidc.Nonce(f.Nonce), oauth2.S256ChallengeOption(f.Verifier))
 }
 
-// Identity is what the provider says about a user.
-type Identity struct {
-	Subject, Name string
-	Groups        []string
-}
-
-// Finish exchanges the code with which the browser has returned, and verifies the ID token.
+// Finish exchanges the code with which the browser has returned, and verifies the ID token. If it refuses the claims, it
+// returns an Identity that has only Claims with the error.
 func (p *Provider) Finish(ctx context.Context, f Flow, state, code string) (*Identity, error) {
 	if f.State == "" || subtle.ConstantTimeCompare([]byte(state), []byte(f.State)) != 1 {
 		return nil, errors.New("the response belongs to another sign-in")
@@ -129,46 +167,32 @@ func (p *Provider) Finish(ctx context.Context, f Flow, state, code string) (*Ide
 	if id.Nonce != f.Nonce || id.Subject == "" {
 		return nil, errors.New("the ID token belongs to another sign-in, or has no subject")
 	}
-	var claims map[string]any
-	if err := id.Claims(&claims); err != nil {
+	var all claimSets
+	if err := id.Claims(&all.IDToken); err != nil {
 		return nil, err
 	}
-	return identityOf(p.directory.Oidc, id.Subject, claims)
-}
-
-func identityOf(s *pb.OidcSettings, subject string, claims map[string]any) (*Identity, error) {
-	if party, is := claims["azp"].(string); is && party != s.ClientId {
+	if party, is := all.IDToken["azp"].(string); is && party != p.directory.Oidc.ClientId {
 		return nil, errors.New("the ID token was issued to another client")
 	}
-	names := claimValues(claims, s.NameClaim)
-	if len(names) != 1 {
-		return nil, fmt.Errorf("the ID token has no claim %q: have the provider send it, or choose another with --name-claim", s.NameClaim)
+	if p.provider.UserInfoEndpoint() != "" && needsUserInfo(p.directory.Oidc, all.IDToken) {
+		if all.UserInfo, err = p.userInfo(ctx, token, id.Subject); err != nil {
+			return &Identity{Claims: all.String()}, err
+		}
 	}
-	groups := claimValues(claims, s.GroupsClaim)
-	if omitted, _ := claims["_claim_names"].(map[string]any); len(groups) == 0 && omitted[s.GroupsClaim] != nil {
-		// Entra ID replaces the groups of a user who has more than 200 by this reference to its Graph API.
-		return nil, errors.New("the user has too many groups for an ID token: have the provider send only the groups that are " +
-			"assigned to the application, or use its roles")
-	}
-	return &Identity{subject, names[0], groups}, nil
+	return identityOf(p.directory.Oidc, id.Subject, all)
 }
 
-// claimValues returns the texts of a claim. A name with dots may lead into an object, as in realm_access.roles.
-func claimValues(claims map[string]any, name string) (values []string) {
-	switch v := claims[name].(type) {
-	case string:
-		return []string{v}
-	case []any:
-		for _, element := range v {
-			if text, is := element.(string); is {
-				values = append(values, text)
-			}
-		}
-		return values
+// userInfo returns the claims of the UserInfo endpoint. In the code flow a provider may send those of scopes only there (OpenID
+// Connect Core 1.0, section 5.4).
+func (p *Provider) userInfo(ctx context.Context, token *oauth2.Token, subject string) (all claims, err error) {
+	info, err := p.provider.UserInfo(ctx, oauth2.StaticTokenSource(token))
+	if err != nil { // the error can contain a whole web page, and the token
+		text := strings.ReplaceAll(err.Error(), token.AccessToken, "***")
+		return nil, fmt.Errorf("the ID token lacks claims, and UserInfo cannot be read: %.200s", strings.Join(strings.Fields(text), " "))
 	}
-	outer, rest, _ := strings.Cut(name, ".")
-	if inner, is := claims[outer].(map[string]any); is {
-		return claimValues(inner, rest)
+	if info.Subject != subject { // section 5.3.2
+		return nil, errors.New("UserInfo is about another user than the ID token")
 	}
-	return nil
+	err = info.Claims(&all)
+	return all, err
 }
