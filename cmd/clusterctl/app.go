@@ -110,12 +110,14 @@ func (a *app) with(limit time.Duration, run runner) func(*cobra.Command, []strin
 			return err
 		}
 		defer c.Close()
-		if err := run(ctx, c, args); err != nil {
+		err = run(ctx, c, args)
+		switch {
+		case a.access == nil:
 			return err
+		case err != nil:
+			return c.Diagnose(ctx, err)
 		}
-		if a.access != nil {
-			a.renew(cmd.Context(), c)
-		}
+		a.renew(cmd.Context(), c)
 		return nil
 	}
 }

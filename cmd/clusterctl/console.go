@@ -31,7 +31,7 @@ func (c *cmdConsoleLogin) command() *cobra.Command {
 		Use: "login", Short: "Print the address of the web console and a code to sign in", Args: cobra.NoArgs,
 		Long: `Prints the URL of the web console and a code that signs you in as the user who runs this command.
 The code can be used once, within five minutes, on any node. A session lasts 12 hours, or until
-the user is revoked.`,
+it is idle or the user is revoked.`,
 		Example: "  clusterctl console login\n  clusterctl --cluster ws08r2-cl01 console login",
 		RunE:    c.app.once(c.run),
 	}

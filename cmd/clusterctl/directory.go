@@ -31,7 +31,7 @@ Also add a local administrator, who can sign in while the directory is down.`,
   clusterctl directory grant corp "VM Operators" --role operator
   clusterctl directory lookup corp anna`,
 		&cmdDirectorySet{app: n.app, add: true}, &cmdDirectorySet{app: n.app}, &cmdDirectoryGrant{app: n.app}, &cmdDirectoryList{n.app},
-		&cmdDirectoryLookup{n.app}, &cmdDirectoryRemove{n.app})
+		&cmdDirectoryLookup{n.app}, &cmdDirectoryCheck{n.app}, &cmdDirectoryRemove{n.app})
 }
 
 // cmdDirectorySet adds or changes a directory.
@@ -123,6 +123,9 @@ func (c *cmdDirectorySet) run(ctx context.Context, cl *client.Client, args []str
 	res, err := cl.Accounts.DirectorySet(ctx, connect.NewRequest(req))
 	if err != nil {
 		return err
+	}
+	for _, warning := range res.Msg.Warnings {
+		c.app.warn("%s.", clean(warning))
 	}
 	return c.app.printDirectory(res.Msg)
 }
@@ -241,6 +244,43 @@ func (c *cmdDirectoryLookup) run(ctx context.Context, cl *client.Client, args []
 	printPairs(c.app.out, row("User", u.User), row("Entry", u.Dn), row("Disabled", yesNo(u.Disabled)), row("Role", rolesText(u.Grants)),
 		row("Groups", list(u.Groups)))
 	return nil
+}
+
+type cmdDirectoryCheck struct{ app *app }
+
+func (c *cmdDirectoryCheck) command() *cobra.Command {
+	return &cobra.Command{
+		Use: "check NAME", Short: "Test a directory from every node", Args: cobra.ExactArgs(1),
+		Long: `Has every node connect to every LDAP server of a directory as the bind user, or read the
+configuration of its provider. The exit status is 1 if one of them fails.`,
+		Example:           "  clusterctl directory check corp",
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              c.app.once(c.run),
+	}
+}
+
+func (c *cmdDirectoryCheck) run(ctx context.Context, cl *client.Client, args []string) error {
+	res, err := cl.Accounts.DirectoryCheck(ctx, connect.NewRequest(&apipb.DirectoryCheckRequest{Directory: args[0]}))
+	if err != nil {
+		return err
+	}
+	failed := 0
+	g := grid{head: row("Node", "Server", "Result")}
+	for _, r := range res.Msg.Results {
+		if r.Problem != "" {
+			failed++
+		}
+		g.rows = append(g.rows, row(r.Node, r.Server, cmp.Or(r.Problem, "ok")))
+	}
+	if c.app.asJSON() {
+		err = c.app.printJSON(message(res.Msg))
+	} else {
+		c.app.grid(g)
+	}
+	if err == nil && failed > 0 {
+		return fmt.Errorf("%d of %d tests have failed: a node needs one server that works to sign users in", failed, len(g.rows))
+	}
+	return err
 }
 
 type cmdDirectoryRemove struct{ app *app }

@@ -31,7 +31,8 @@ clusterctl --cluster. ADDRESS is that of the cluster or of a node.
 
 The password is sent only after you have confirmed the fingerprint of the cluster's CA. Compare
 it with the one on your account page in the web console, or from clusterctl trust show on a node.
-A later login does not ask again.
+A later login does not ask again. If your role needs a second factor and you have none, you set
+it up here.
 
 The access file always has the user's current roles. It stops working when the user is disabled,
 loses a right, or gets another local password or second factor.`,
@@ -120,6 +121,9 @@ func (c *cmdLogin) run(ctx context.Context, typed string) error {
 		}
 	}
 	user, access, err := c.login(ctx, server, password)
+	if enrolment, is := errors.AsType[*client.EnrolmentError](err); is {
+		return c.enrol(ctx, server, password, enrolment, dir)
+	}
 	if errors.Is(err, client.ErrNeedsCode) {
 		if c.code, err = c.app.promptLine(ctx, "Code of the authenticator app, or a recovery code: ", false); err != nil {
 			return err
@@ -131,6 +135,26 @@ func (c *cmdLogin) run(ctx context.Context, typed string) error {
 	} else if err != nil {
 		return err
 	}
+	return c.store(user, access, dir)
+}
+
+// enrol sets up the second factor that the user's role needs, and completes the login.
+func (c *cmdLogin) enrol(ctx context.Context, server *client.LoginServer, password string, e *client.EnrolmentError, dir string) error {
+	if _, isTerminal := terminal(c.app.in); !isTerminal && c.passwordFile != "" { // a script must not print a key into its log
+		return &statusError{client.ExitRefused, e.Error() + ": sign in to the web console, or run `clusterctl login` in a terminal"}
+	}
+	_ = printText(c.app.err, "Your role needs a second factor. Your sessions and your other access files will end.\n")
+	code, err := c.app.askCodeOfNewKey(ctx, e.Key)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.app.timeout, callTimeout))
+	defer cancel()
+	user, access, recovery, err := server.Enrol(ctx, c.user, password, e.Key, code)
+	if err != nil {
+		return err
+	}
+	_ = printText(c.app.err, recoveryCodesText(recovery))
 	return c.store(user, access, dir)
 }
 

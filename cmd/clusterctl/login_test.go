@@ -29,7 +29,8 @@ func newTestCA(t *testing.T) *trust.Authority {
 	return ca
 }
 
-// loginServer accepts the password "a secret" for every user, and wants the code 123456 from ben.
+// loginServer accepts the password "a secret" for every user, and wants the code 123456 from ben. carl has to set up
+// a second factor.
 type loginServer struct {
 	ca       *trust.Authority
 	cluster  string
@@ -74,8 +75,15 @@ func (s *loginServer) Login(_ context.Context, r *connect.Request[apipb.LoginReq
 	if r.Msg.User == "ben" && r.Msg.Code != "123456" {
 		return connect.NewResponse(&apipb.LoginResponse{NeedsCode: true}), nil
 	}
+	var recovery []string
+	if r.Msg.User == "carl" {
+		if r.Msg.NewKey != "AAAABBBB" || r.Msg.Code != "654321" {
+			return connect.NewResponse(&apipb.LoginResponse{NewKey: "AAAABBBB"}), nil
+		}
+		recovery = []string{"CCCC-DDDD"}
+	}
 	cert, err := s.ca.SignAdminRequest(r.Msg.SigningRequest, "c1", r.Msg.User)
-	return connect.NewResponse(&apipb.LoginResponse{User: r.Msg.User, Access: &apipb.ConfigExportResponse{
+	return connect.NewResponse(&apipb.LoginResponse{User: r.Msg.User, RecoveryCodes: recovery, Access: &apipb.ConfigExportResponse{
 		Cluster: s.cluster, Nodes: []string{"127.0.0.1:1"}, Ca: trust.EncodeCertificates(s.ca.Certificate()), Certificate: cert,
 	}}), err
 }
@@ -114,6 +122,9 @@ func TestLogin(t *testing.T) {
 	if files, _ := os.ReadDir(dir); len(files) != 2 {
 		t.Errorf("the directory has %v, want the file of ben and one copy of anna's", files)
 	}
+	login(s, "a secret\n", client.ExitRefused, "needs a second factor", "--user=carl", "--password-file=-")
+	login(s, "carl\na secret\n", client.ExitUsage, "AAAA BBBB")
+	login(s, "carl\na secret\n654321\n", 0, "CCCC-DDDD")
 	other := newTestCA(t)
 	evil := startLoginServer(t, "../evil", other, other)
 	login(evil, trust.Fingerprint(other.Certificate())+"\nanna\na secret\n", client.ExitFailed, "cannot be the name of a file")

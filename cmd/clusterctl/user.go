@@ -36,7 +36,8 @@ root access to a node, such as adding nodes, require root on a node.`,
 		"  clusterctl user add anna --role admin --ask-password\n  clusterctl user add monitoring --role reader --out monitoring.yaml\n"+
 			"  clusterctl user list",
 		&cmdUserAdd{app: n.app}, &cmdUserList{n.app}, &cmdUserSet{app: n.app}, &cmdUserPassword{n.app}, &cmdUserRemove{n.app},
-		&cmdUserRevoke{cmdConfigRevoke(n)})
+		&cmdUserRevoke{cmdConfigRevoke(n)}, &cmdUserSecondFactor{app: n.app}, &cmdUserSessions{n.app}, &cmdUserSignOut{app: n.app},
+		&cmdUserPolicy{app: n.app})
 }
 
 type cmdUserAdd struct {

@@ -95,8 +95,12 @@ func (a *app) printAccounts(accounts []*apipb.AccountInfo) {
 		method, last := "password", ""
 		if u.Directory != "" {
 			method = "directory " + u.Directory
-		} else if u.SecondFactor {
-			method = "password and second factor"
+		}
+		if u.SecondFactor {
+			method += " and second factor"
+		}
+		if u.Locked {
+			method += " (locked)"
 		}
 		if u.SignedInMs != 0 {
 			last = a.moment(u.SignedInMs)
@@ -118,8 +122,9 @@ func (c *cmdUserSet) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set NAME", Short: "Change the roles or the password of a user, or disable the user", Args: cobra.ExactArgs(1),
 		Long: `Changes a user who signs in with a password. A user has at most one role for the whole cluster,
-and one for each tag; the role none removes it. A user of a directory can only be disabled and
-enabled here.
+and one for each tag; the role none removes it. The roles and the password of a directory's user
+are not set here. For your own password and second factor, use clusterctl user password and
+clusterctl user second-factor.
 
 The user's sessions and access files end, unless the user only gains rights.`,
 		Example: `  clusterctl user set anna --role operator --tag web
@@ -133,6 +138,7 @@ The user's sessions and access files end, unless the user only gains rights.`,
 	f := cmd.Flags()
 	f.BoolVar(&c.req.OnlyTheseGrants, "only", false, "remove all other roles of the user")
 	f.BoolVar(&c.req.RemoveSecondFactor, "remove-second-factor", false, "remove the second factor, which the user has lost")
+	f.BoolVar(&c.req.Unlock, "unlock", false, "unlock the second factor after too many wrong codes")
 	f.BoolVar(&c.disable, "disable", false, "do not let the user sign in")
 	f.BoolVar(&c.enable, "enable", false, "let the user sign in again")
 	cmd.MarkFlagsMutuallyExclusive("disable", "enable")
@@ -150,8 +156,8 @@ func (c *cmdUserSet) run(ctx context.Context, cl *client.Client, args []string) 
 	case c.req.Grants != nil:
 	case c.req.OnlyTheseGrants:
 		return usage("--only needs --role")
-	case c.req.Disabled == nil && !c.req.RemoveSecondFactor && !c.password.given():
-		return usage("nothing to change: give --role, --ask-password, --remove-second-factor, --disable or --enable")
+	case c.req.Disabled == nil && !c.req.RemoveSecondFactor && !c.req.Unlock && !c.password.given():
+		return usage("nothing to change: give --role, --ask-password, --remove-second-factor, --unlock, --disable or --enable")
 	}
 	if c.req.Name = args[0]; c.password.given() {
 		password, err := c.password.read(ctx, c.app)
