@@ -107,7 +107,7 @@ test-with-servers: ## the tests that need sshd, PostgreSQL, Samba or OpenLDAP; t
 test-all: ## every suite, also the slow tests and those on emulated servers: several hours
 	$(MAKE) check test-with-servers
 	QUORATE_ALL=1 QUORATE_GUEST=1 $(MAKE) test SIM_FRESH=30
-	$(MAKE) -j1 race RACE_FLAGS= sim-mutants cover scenarios test-pairs chaos test-ansible test-nfs test-systemd test-newer-qemu test-nvme test-lio test-package test-servers
+	$(MAKE) -j1 race RACE_FLAGS= sim-mutants cover scenarios test-pairs chaos test-ansible test-nfs test-systemd test-newer-qemu test-real-provider test-nvme test-lio test-package test-servers
 
 .PHONY: fuzz
 fuzz: deps ## run all fuzzers, for MINUTES=10 together
@@ -218,6 +218,10 @@ test-servers: lab-deps package ## the package on two emulated Debian 13 servers 
 test-newer-qemu: lab-deps build ## the tests of VMs with the QEMU of Debian 13's backports, which crashes at deprecated commands: 10 minutes
 	@.ci/packages --tests
 	test/newer-qemu $(GO) test -count=1 -p=2 -timeout 40m $(WITH_QEMU)
+
+.PHONY: test-real-provider
+test-real-provider: deps ## signing in through Glewlwyd of Debian 13, a provider of OpenID Connect; needs root: 1 minute
+	test/real-provider $(GO) test -count=1 -v ./cluster/node -run TestRealProvider
 
 .PHONY: test-nvme
 test-nvme: lab-deps ## fences, lost paths, validate and create on Linux's own target for NVMe over TCP, in a QEMU VM: 8 minutes
