@@ -16,7 +16,7 @@ import (
 	"quorate/internal/rpcerr"
 )
 
-// minIdleTimeout is well above the interval at which a page reports that its user types.
+// minIdleTimeout is four times the interval at which a page reports that its user types.
 const minIdleTimeout = 2 * time.Minute
 
 func signInPolicyOf(m *member.Member) *connect.Response[apipb.SignInPolicyInfo] {
