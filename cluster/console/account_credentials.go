@@ -78,7 +78,7 @@ func (c *Console) credentialForm(w http.ResponseWriter, r *http.Request, u user,
 	if err == nil {
 		own, err = c.accountClient(u).OwnAccount(ctx, connect.NewRequest(&apipb.OwnAccountRequest{}))
 	}
-	if err == nil && !isLocal(own.Msg.Account) && !(alsoLDAP && hasPassword(own.Msg)) {
+	if err == nil && !isLocal(own.Msg.Account) && (!alsoLDAP || !hasPassword(own.Msg)) {
 		err = fault("this page is for local users: you have no password in this cluster")
 	}
 	if err != nil {
