@@ -167,18 +167,19 @@ func (g *glewlwyd) browserOf(user, password string) *http.Client {
 	return b
 }
 
-// setUp makes a provider whose issuer ends in a slash, that names itself in its responses, and whose subjects depend on the client.
-func (g *glewlwyd) setUp(redirectURI string, clients ...string) {
+// setUp makes a provider whose issuer ends in a slash, and that names itself in its responses.
+func (g *glewlwyd) setUp(subjectType, redirectURI string, clients ...string) {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	must(g.t, err)
 	public, err := x509.MarshalPKIXPublicKey(&key.PublicKey)
 	must(g.t, err)
 	admin := g.browserOf("admin", "password") // as in the package's database
 	g.call(admin, http.MethodPost, "/mod/plugin/", object{"module": "oidc", "name": "oidc", "display_name": "oidc", "parameters": object{
-		"iss": g.URL + "/api/oidc/", "oauth-as-iss-id": true, "subject-type": "pairwise", "jwt-type": "rsa", "jwt-key-size": "256",
+		"iss": g.URL + "/api/oidc/", "oauth-as-iss-id": true, "subject-type": subjectType, "jwt-type": "rsa", "jwt-key-size": "256",
 		"key":  string(pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)})),
 		"cert": string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public})), "jwks-show": true,
 		"auth-type-code-enabled": true, "pkce-allowed": true, "pkce-required": true, "allowed-scope": []string{"openid", "profile"},
+		"access-token-duration": 3600, "refresh-token-duration": 3600, "code-duration": 600, // without them UserInfo refuses every token
 		"name-claim": "mandatory",
 		"claims":     []object{{"name": "groups", "user-property": "user-code", "type": "string", "scope": []string{"profile"}}},
 	}})
@@ -213,22 +214,34 @@ func (g *glewlwyd) signIn(a *accountNode, user, client string) *visitor {
 	return (&visitor{a: a, http: b}).open("/signin/provider?name=idp")
 }
 
-func TestRealProvider(t *testing.T) {
-	g := startGlewlwyd(t)
-	a, log := withLog(t)
-	g.setUp(a.url+"/signin/callback", "first", "second")
+// withRealProvider adds Glewlwyd as the directory idp, with the client ID first.
+func (a *accountNode) withRealProvider(g *glewlwyd, subjectType string) {
+	g.setUp(subjectType, a.url+"/signin/callback", "first", "second")
 	_, err := a.addDirectory(&apipb.DirectoryInfo{
 		Name: "idp", Issuer: g.URL + "/api/oidc/.well-known/openid-configuration", ClientId: "first", NameClaim: "name",
 	}, clientSecret, string(trust.EncodeCertificates(g.Certificate().Raw)))
-	must(t, err)
-	must(t, a.grant("idp", "admins", "admin"))
-	anna := g.signIn(a, "anna", "first").sees("Open the console").open("/account").sees(`signed in as idp\anna`)
+	must(a.t, err)
+	must(a.t, a.grant("idp", "admins", "admin"))
+}
+
+// TestRealProviderSignsIn uses public subjects. With pairwise ones, Glewlwyd 2.7.6 has another in UserInfo than in the ID token.
+func TestRealProviderSignsIn(t *testing.T) {
+	g := startGlewlwyd(t)
+	a, log := withLog(t)
+	a.withRealProvider(g, "public")
+	g.signIn(a, "anna", "first").sees("Open the console").open("/account").sees(`signed in as idp\anna`)
 	g.signIn(a, "ben", "first").sees("no role")
 	wantLogged(t, log, `"groups":"guests"`)
 	g.signIn(a, "carl", "first").sees("no role") // an ID token without groups leads to UserInfo
 	t.Log(wantLogged(t, log, `"userinfo":{`))
+}
 
-	_, err = a.root.Accounts.DirectorySet(t.Context(),
+func TestRealProviderWithANewClientID(t *testing.T) {
+	g := startGlewlwyd(t)
+	a := withAccounts(t, soleMember(t))
+	a.withRealProvider(g, "pairwise")
+	anna := g.signIn(a, "anna", "first").sees("Open the console")
+	_, err := a.root.Accounts.DirectorySet(t.Context(),
 		connect.NewRequest(&apipb.DirectorySetRequest{Directory: &apipb.DirectoryInfo{Name: "idp", ClientId: "second"}}))
 	must(t, err)
 	g.signIn(a, "anna", "second").sees("Open the console").open("/account").sees(`signed in as idp\anna`)
