@@ -71,7 +71,7 @@ func (c *tagChecker) check(ctx context.Context, request any) error {
 		*apipb.TrashListRequest, *apipb.TaskListRequest, *apipb.BackupJobsRequest, *apipb.BackupListRequest, *apipb.QuotaListRequest:
 		return nil
 	case *apipb.UserRenewRequest, *apipb.ConsoleLoginRequest, *apipb.OwnAccountRequest, *apipb.OwnPasswordSetRequest,
-		*apipb.OwnSecondFactorSetRequest: // about the caller
+		*apipb.OwnSecondFactorSetRequest, *apipb.SessionListRequest, *apipb.SessionEndRequest: // about the caller
 		return nil
 	case *apipb.VmShowRequest, *apipb.VmStartRequest, *apipb.VmStopRequest, *apipb.VmControlRequest, *apipb.VmSaveRequest,
 		*apipb.VmDiscardStateRequest, *apipb.VmMoveRequest, *apipb.VmMoveStorageRequest, *apipb.VmScreenshotRequest, *apipb.VmSendKeysRequest,

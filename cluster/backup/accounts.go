@@ -13,21 +13,19 @@ import (
 	"quorate/internal/shell"
 )
 
-// keepAccounts moves the local users and the directories from s to out.
+// keepAccounts moves the local users, the directories and the rules for signing in from s to out.
 func keepAccounts(out, s *pb.State, secrets bool) {
 	out.Accounts, out.UserDirectories = s.Accounts, s.UserDirectories
+	out.SignInPolicy = s.SignInPolicy
 	// The users of a directory are recorded again when they sign in.
 	maps.DeleteFunc(out.Accounts, func(_ string, a *pb.Account) bool { return a.Directory != "" })
 	for _, a := range out.Accounts {
-		if a.SinceMs, a.SignedInMs, a.Places = 0, 0, nil; !secrets {
-			a.PasswordHash, a.SecondFactor = "", nil
+		a.SinceMs, a.SignedInMs, a.Places = 0, 0, nil
+		a.WrongCodes = 0
+		if !secrets {
+			a.SecondFactor = nil
 		} else if a.SecondFactor != nil {
 			a.SecondFactor.UsedStep = 0
-		}
-	}
-	for _, d := range out.UserDirectories {
-		if !secrets {
-			d.Secret = ""
 		}
 	}
 }

@@ -58,6 +58,8 @@ func Settings(now, saved *pb.State, newCluster bool) (out []Step) {
 		&pb.Command{Kind: &pb.Command_TrashSet{TrashSet: &pb.TrashSet{KeepMs: was.GetTrashKeepMs()}}})
 	add(was.Balance != nil && is.Balance == nil,
 		"balancing", &pb.Command{Kind: &pb.Command_BalanceSet{BalanceSet: &pb.BalanceSet{Settings: was.Balance, Fields: cluster.BalanceFields}}})
+	add(saved.SignInPolicy != nil && now.SignInPolicy == nil, "rules for signing in",
+		&pb.Command{Kind: &pb.Command_SignInPolicySet{SignInPolicySet: &pb.SignInPolicySet{Policy: saved.SignInPolicy}}})
 	for _, q := range saved.Quotas {
 		has := slices.ContainsFunc(now.Quotas, func(is *pb.Quota) bool { return cluster.HasTag([]string{is.Tag}, []string{q.Tag}) })
 		add(!has, "quota of the tag "+q.Tag, &pb.Command{Kind: &pb.Command_QuotaSet{QuotaSet: proto.CloneOf(q)}})
