@@ -2,6 +2,7 @@ package limit
 
 import (
 	"context"
+	"sync/atomic"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -38,14 +39,15 @@ func (Interceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) conne
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
 		checked := &checkedConn{StreamingHandlerConn: conn}
 		err := next(ctx, checked)
-		return shorten(err, checked.first)
+		first, _ := checked.first.Load().(proto.Message)
+		return shorten(err, first)
 	}
 }
 
 type checkedConn struct {
 	connect.StreamingHandlerConn
-	// first is the stream's first request. Later ones carry only data.
-	first proto.Message
+	// first is the stream's first request; later ones carry only data. A Receive may outlast its handler.
+	first atomic.Value
 }
 
 // Receive implements connect.StreamingHandlerConn.
@@ -53,8 +55,6 @@ func (c *checkedConn) Receive(msg any) error {
 	if err := c.StreamingHandlerConn.Receive(msg); err != nil {
 		return err
 	}
-	if c.first == nil {
-		c.first = msg.(proto.Message)
-	}
+	c.first.CompareAndSwap(nil, msg)
 	return refuse(msg)
 }
