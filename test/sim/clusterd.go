@@ -28,7 +28,7 @@ type clusterd struct {
 	w       *world
 	p       *process
 	v       *voter
-	db      *cluster.Database
+	db      latest
 	routes  *consensus.Routes
 	leases  *cluster.Leases
 	control *cluster.Controller

@@ -77,7 +77,7 @@ func (c *logCheck) applied(r *replica, index, term, command uint64, cmd *pb.Comm
 }
 
 func (c *logCheck) compare(r *replica, index uint64) {
-	data, err := r.db.Snapshot()
+	data, err := r.Snapshot()
 	if err != nil {
 		c.w.fail("log", "%v", err)
 	}

@@ -24,15 +24,29 @@ type replica struct {
 	term uint64 // of the last command
 	// incarnation is the cluster's incarnation.
 	incarnation uint64
-	db          *cluster.Database
+	db          latest
 	*database.Database
 }
 
 func newReplica(w *world, incarnation uint64, by string) *replica {
 	r := &replica{w: w, incarnation: incarnation, by: by, Database: database.New()}
-	r.Read(func(d *cluster.Database) { r.db = d })
+	r.db = latest{r.Database}
 	return r
 }
+
+// latest reads the current version of a replica without a view. That is safe, because the simulator runs one thing at a time.
+type latest struct{ replica *database.Database }
+
+func (l latest) version() (db *cluster.Database) {
+	l.replica.Read(func(d *cluster.Database) { db = d })
+	return db
+}
+
+// State returns the state of the current version.
+func (l latest) State() *pb.State { return l.version().State() }
+
+// Holdings returns the holdings of the current version.
+func (l latest) Holdings() *cluster.Holdings { return l.version().Holdings() }
 
 // Apply implements consensus.Machine.
 func (r *replica) Apply(index, term uint64, data []byte) (uint64, any, error) {
