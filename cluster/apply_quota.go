@@ -80,7 +80,9 @@ func (d *Database) quotaRemove(c *pb.Command, k *pb.QuotaRemove) *pb.Result {
 // quotaReserve only puts reservations in an order. Whether one fits depends on the settings of VMs, which are not in the database.
 func (d *Database) quotaReserve(r *pb.QuotaReservation) *pb.Result {
 	// A node that was lost can neither complete its operations nor release their reservations.
-	d.dropReservations(func(old *pb.QuotaReservation) bool { return d.s.Nodes[old.Node].GetState() != pb.NodeState_NODE_STATE_UP })
+	d.dropReservations(func(old *pb.QuotaReservation) bool {
+		return d.s.Nodes[old.Node].GetState() != pb.NodeState_NODE_STATE_UP
+	})
 	d.s.QuotaReservations = append(d.s.QuotaReservations, r)
 	return ok()
 }

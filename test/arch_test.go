@@ -195,7 +195,8 @@ func TestClusterdLayersAreInOrder(t *testing.T) {
 var tools = []string{
 	"internal/tempdir", "internal/trash", "internal/qmp", "internal/mutant", "internal/bounded", "internal/socket", "internal/procfs",
 	"internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit",
-	"internal/secret", "internal/limit", "internal/qga", "internal/netbridge", "internal/qemucaps", "internal/child", "internal/knowndir", "internal/sparse",
+	"internal/secret", "internal/limit", "internal/qga", "internal/netbridge", "internal/qemucaps", "internal/child",
+	"internal/knowndir", "internal/sparse",
 	"internal/charset", "internal/vmwords", "internal/sshdir", "internal/qemudisk",
 	"internal/hold", "internal/mounttable", "internal/qcow2header", "internal/rpcerr", "internal/beneath",
 }

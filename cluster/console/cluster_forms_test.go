@@ -132,7 +132,7 @@ var placementForms = []formCase{
 		`RuleSet rule {name: "mail" kind: "together" strict: true groups: ["vWS08-DC01", "vWS08-EX01"]}`,
 	},
 	{
-		"quota&quota=shop", "cpus=&disk=2 TiB", "quota set shop --memory 64GiB --cpus unlimited --disk 2TiB --priority medium",
+		"quota&quota=shop", "cpus=&disk=2 TiB", "quota set shop --memory 64GiB --cpus unlimited --disk 2048GiB --priority medium",
 		`QuotaSet tag: "shop" memory_mib: 65536 cpus: 0 disk: 2199023255552 priority: "medium"`,
 	},
 	{"quota-remove&quota=shop", "", "quota remove shop", `QuotaRemove tag: "shop"`},

@@ -86,7 +86,7 @@ var setQuota = wizard{
 			return plan{}, err
 		}
 		r.MemoryMib = new(memory >> 20)
-		r.Cpus = new(int64(in.number("cpus")))
+		r.Cpus = new(in.number("cpus"))
 		r.Disk = &disk
 		cpusText := "unlimited"
 		if *r.Cpus > 0 {

@@ -16,7 +16,8 @@ import (
 )
 
 func createOf(name, tag string, memoryMiB int64) *apipb.VmCreateRequest {
-	return &apipb.VmCreateRequest{Name: name, MemoryMib: memoryMiB, Cpus: 1, DiskSize: 1 << 20, Hardware: &apipb.VmHardware{Tags: []string{tag}}}
+	hardware := &apipb.VmHardware{Tags: []string{tag}}
+	return &apipb.VmCreateRequest{Name: name, MemoryMib: memoryMiB, Cpus: 1, DiskSize: 1 << 20, Hardware: hardware}
 }
 
 func sizeChange(name string, set *apipb.VmSet) *apipb.VmChangeRequest {
@@ -80,7 +81,8 @@ func everyWayToGrowIsCounted(c teams) {
 		&apipb.TrashRestoreRequest{Entry: c.trashOf(c.blue, "web", "disk")[0]},
 	)
 	// What takes nothing more is allowed, and an administrator of the cluster can exceed the quota.
-	c.do(c.blue, &apipb.BackupRestoreRequest{Point: pointOf("web", point), Replace: true}, sizeChange("web", &apipb.VmSet{Description: new("x")}))
+	c.do(c.blue, &apipb.BackupRestoreRequest{Point: pointOf("web", point), Replace: true})
+	c.do(c.blue, sizeChange("web", &apipb.VmSet{Description: new("x")}))
 	c.do(c.blue, &apipb.VmDeleteRequest{Name: "other"}, &apipb.TrashRestoreRequest{Entry: "old"})
 	c.do(c.root, createOf("granted", "blue", 256), &apipb.VmAddRequest{Name: "granted"}, &apipb.VmStartRequest{Name: "granted", Wait: true})
 
