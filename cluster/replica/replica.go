@@ -20,9 +20,7 @@ import (
 
 // Database is the local copy of the database. Consensus updates it, and it is safe for concurrent reads.
 type Database struct {
-	// writing is held during a change, and guards spares. It is taken before mu.
-	writing sync.Mutex
-	spares  []*version
+	*writer
 
 	// mu guards the fields below. It is never held while a reader's function runs.
 	mu sync.Mutex
@@ -33,9 +31,18 @@ type Database struct {
 	changed, applied chan struct{}
 }
 
+// writer is the state of the one who changes a Database.
+type writer struct {
+	// writing is held during a change, and guards spares. It is taken before Database.mu.
+	writing sync.Mutex
+	spares  []*version
+}
+
 // New returns an empty replica.
 func New() *Database {
-	return &Database{current: &version{db: cluster.NewDatabase()}, changed: make(chan struct{}), applied: make(chan struct{})}
+	return &Database{
+		writer: &writer{}, current: &version{db: cluster.NewDatabase()}, changed: make(chan struct{}), applied: make(chan struct{}),
+	}
 }
 
 // Apply implements consensus.Machine.
