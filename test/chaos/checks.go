@@ -190,14 +190,20 @@ func (r *run) checkProcesses(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func countTaps(pid int) (taps int) {
-	fds, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // the pattern is valid
-	for _, fd := range fds {
-		if target, _ := os.Readlink(fd); target == "/dev/net/tun" {
-			taps++
+// tapName finds the name of a tap in the fdinfo of its descriptor (tun_chr_show_fdinfo in Linux's drivers/net/tun.c).
+var tapName = regexp.MustCompile(`(?m)^iff:\t(.+)$`)
+
+// countTaps returns the number of taps that a process has open. A NIC with several queues has a descriptor for each.
+func countTaps(pid int) int {
+	names := map[string]bool{}
+	infos, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fdinfo/*", pid)) // the pattern is valid
+	for _, path := range infos {
+		info, _ := os.ReadFile(path) // empty if the descriptor was closed
+		if name := tapName.FindSubmatch(info); name != nil {
+			names[string(name[1])] = true
 		}
 	}
-	return taps
+	return len(names)
 }
 
 // crashRemains match the leftovers of a fault that contain no VM data. The product removes them only when
