@@ -278,7 +278,7 @@ func (a *Agent) FactsAt(ctx context.Context, node uint64, ask *apipb.MigrationFa
 	defer done()
 	there, err := r.MigrationFacts(ctx, connect.NewRequest(ask))
 	if err != nil {
-		return nil, err
+		return nil, explainSilence(r.Name, err)
 	}
 	return there.Msg, nil
 }

@@ -118,6 +118,14 @@ func (a *Agent) MigrationFacts(ctx context.Context, r *apipb.MigrationFactsReque
 	return f, err
 }
 
+// explainSilence replaces the timeout of a call to a node, whose text is that of the HTTP client.
+func explainSilence(node string, err error) error {
+	if connect.CodeOf(err) != connect.CodeDeadlineExceeded {
+		return err
+	}
+	return connect.NewError(connect.CodeDeadlineExceeded, fmt.Errorf("%s did not respond in time: see `clusterctl status`", node))
+}
+
 // sizeOf returns the size of a file in bytes, or -1 if it does not exist.
 func sizeOf(path string) (int64, error) {
 	info, err := os.Stat(path)
@@ -200,7 +208,7 @@ func (a *Agent) Suits(ctx context.Context, s vm.Settings, volume string, to uint
 		}, nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, explainSilence(r.Name, err)
 	}
 	here.Kvm = a.usesKVM(ctx, s.Name)
 	return migration.Check(needs, factsOf(here), factsOf(there.Msg)), nil
