@@ -44,14 +44,10 @@ type activity struct {
 
 // overlap returns how the activity affects a newly requested operation.
 func (a activity) overlap(next pb.Operation) Overlap {
-	if a.yields && passesQueuedMove(next) {
-		return Beside
-	}
-	if a.finishing && next == opSettingsChange || a.unshared && (next == opBackup || next == opReplication) {
-		return Waits
-	}
-	if a.besideFill && next == opDelete {
-		return Waits
+	for _, p := range operations[a.op].phases {
+		if answer := p.overlaps.of(next); answer != Refused && p.includes(a) {
+			return answer
+		}
 	}
 	return OverlapOf(a.op, next)
 }
@@ -319,17 +315,13 @@ func TaskPercent(t *pb.Task) int {
 
 // cancelCommand returns the command that cancels an activity, or an empty string if there is none.
 func (a activity) cancelCommand() string {
-	switch name := shell.Quote(a.machine); {
-	case a.op == opStorageCleanup, a.op == opFill, a.task.GetCommitted():
+	switch row := operations[a.op]; {
+	case row.uncancellable, a.task.GetCommitted():
 		return ""
 	case a.task != nil:
 		return fmt.Sprintf("clusterctl task cancel %d", a.task.Id)
-	case a.op == opMigration:
-		return "clusterctl migration cancel " + name
-	case a.op == opStorageMove:
-		return "clusterctl vm move-storage " + name + " --cancel"
-	case a.op == opBackup:
-		return "clusterctl backup cancel " + name
+	case row.cancelCommand != "":
+		return fmt.Sprintf(row.cancelCommand, shell.Quote(a.machine))
 	}
 	return ""
 }

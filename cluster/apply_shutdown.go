@@ -45,7 +45,7 @@ func shutdownHolds(s *pb.State, g *pb.Group) string {
 
 // refuseInShutdown refuses the operations that would start a process or delay a shutdown.
 func refuseInShutdown(s *pb.State, name string, op pb.Operation) *pb.Result {
-	if !shuttingDown(s) || op != opStart && op != opRestart && op != opMigration && op != opStorageMove {
+	if !shuttingDown(s) || !operations[op].refusedInShutdown {
 		return nil
 	}
 	return refuse(pb.Code_CODE_REFUSED, "%s cannot be %s, because %s: call that off with `clusterctl cluster shutdown --cancel`",

@@ -65,7 +65,7 @@ func (d *Database) taskBegin(c *pb.Command, k *pb.TaskBegin) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "%s is not up: ask another node", d.nodeName(k.Node))
 	}
 	made := k.NewName
-	if k.Operation == opCreate || k.Operation == opImport {
+	if op.createsVM {
 		made = k.Machine
 	}
 	if d.s.Groups[made] != nil {

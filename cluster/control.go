@@ -53,10 +53,6 @@ func ControlTask(s *pb.State, name string, op pb.Operation, id uint64) *pb.Task 
 	return nil
 }
 
-func isControl(op pb.Operation) bool {
-	return op == opRestart || op == opReset || op == opPause || op == opResume
-}
-
 func pausedOnRequest(g *pb.Group) bool {
 	st := g.Status
 	return g.Desire == pb.Desire_DESIRE_STARTED && st.GetEpoch() == g.Epoch && st.GetState() == pb.GroupState_GROUP_STATE_PAUSED &&
@@ -86,7 +82,7 @@ func (d *Database) groupControl(c *pb.Command, k *pb.GroupControl) *pb.Result {
 	switch {
 	case g == nil:
 		return notFound("group", k.Name)
-	case !isControl(op):
+	case !operations[op].control:
 		return refuse(pb.Code_CODE_INVALID, "the command for %s says neither restart, reset, pause nor resume", k.Name)
 	}
 	participle := operations[op].participle

@@ -21,11 +21,6 @@ const (
 // yieldsInQueue reports whether a move lets backups and changes pass, because it has not begun.
 func yieldsInQueue(s *pb.State, begun bool) bool { return !begun && FormatOf(s) >= TaskFormat }
 
-// passesQueuedMove reports whether an operation runs while a move of its VM is queued.
-func passesQueuedMove(op pb.Operation) bool {
-	return op == opBackup || op == opReplication || op == opSettingsChange || op == opDiskChange
-}
-
 // keepsInQueue returns the operation that keeps a migration or storage move in its queue. That includes a
 // change that is still waiting, because the move would delay it until it is refused.
 func keepsInQueue(s *pb.State, g *pb.Group, op pb.Operation) (activity, bool) {
@@ -36,7 +31,7 @@ func keepsInQueue(s *pb.State, g *pb.Group, op pb.Operation) (activity, bool) {
 		return activity{}, false
 	}
 	for _, a := range claimsOn(s, g.Name) {
-		if a.queued && passesQueuedMove(a.op) {
+		if a.queued && inQueue.overlaps.beside.has(a.op) {
 			return a, true
 		}
 	}

@@ -1,12 +1,8 @@
 package cluster
 
-import (
-	"strings"
+import pb "quorate/cluster/clusterpb"
 
-	pb "quorate/cluster/clusterpb"
-)
-
-// The operations, in the order of the table's columns.
+// Short names of the operations.
 const (
 	opStart           = pb.Operation_OPERATION_START
 	opStop            = pb.Operation_OPERATION_STOP
@@ -40,7 +36,7 @@ const (
 // Overlap says how a new operation on a VM is handled while another operation is in progress.
 type Overlap byte
 
-// The entries of the overlap table, each with its letter.
+// The entries of the table of operations.
 const (
 	// Beside: both operations run concurrently.
 	Beside Overlap = 'b'
@@ -53,14 +49,36 @@ const (
 	Refused Overlap = 'R'
 )
 
-// operation describes one kind of operation.
+// operation has all facts about one kind of operation. operation_table.go has one for each.
 type operation struct {
 	// name is for scripts. noun and participle are for sentences: "the NOUN of web", "web cannot be PARTICIPLE".
 	name, noun, participle string
-	// overlaps is the operation's row of the overlap table: one letter for each operation that may be
-	// requested while this one is in progress.
-	overlaps string
-	kind     operationKind
+	kind                   operationKind
+
+	// overlaps says what happens to an operation that is requested while this one is in progress.
+	overlaps overlaps
+	// phases are the parts of the operation in which that differs. The first one that names the requested operation applies.
+	phases []phase
+
+	// createsVM is true if the VM must not exist yet.
+	createsVM bool
+	// control is true if the operation is a request to the VM's process, recorded in Group.Control.
+	control bool
+	// refusedInShutdown is true if the operation would start a process or delay the shutdown of the cluster.
+	refusedInShutdown bool
+	// waitsForClaims is true if the owner holds the operation back for a claim, although it has no queue.
+	waitsForClaims bool
+	// continues is the operation whose last part this one is. Its task keeps the user who began that.
+	continues pb.Operation
+	// frequent is true if a VM keeps only its latest ended task of this kind, because more would displace all other tasks.
+	frequent bool
+
+	// byOperator is true if an operator may begin the operation, and so may cancel it. The rest needs an administrator.
+	byOperator bool
+	// uncancellable is true if the operation can only run to its end.
+	uncancellable bool
+	// cancelCommand cancels the operation in a database format without tasks. It is a format for the VM's name.
+	cancelCommand string
 }
 
 // operationKind says which component runs an operation.
@@ -75,51 +93,58 @@ const (
 	byHandlerWhileOff
 )
 
-// operations is the one table that says what may happen to a VM at the same time. The columns are in the order of the rows:
-//
-//	start stop save migration | storage-move cleanup | checkpoint revert merge | backup replication |
-//	restore clone checkpoint-clone | create import | rename template delete | settings disks |
-//	restart reset pause resume | disk-copy attach
-//
-// Apply reads it, so a cell between two operations of the kind byOwner that is or becomes Refused must depend on the format.
-var operations = map[pb.Operation]operation{
-	opStart:           {"start", "start", "started", "biRR Rb Riw ww RRb RR RRR ww RRRR RR", byOwner},
-	opStop:            {"stop", "stop", "stopped", "ibRR Rb Riw ww RRb RR RRR ww RRRR RR", byOwner},
-	opSave:            {"save", "save", "saved", "iiRR Rb RRw ww RRb RR RRR RR RRRR RR", byOwner},
-	opMigration:       {"migration", "migration", "migrated", "bRRR Rb RRw ww RRb RR RRR RR RRRR RR", byOwner},
-	opStorageMove:     {"storage-move", "storage move", "moved to another volume", "iiRR Rw RRw bb RRR RR RRR bR RRRR RR", byOwner},
-	opStorageCleanup:  {"storage-cleanup", "cleanup after the storage move", "cleaned up", "bbbb Rw RRw ww Rbb RR RRR ww bbbb Rb", byOwner},
-	opCheckpoint:      {"checkpoint", "checkpoint", "given a checkpoint", "wiRR Rb RRw ww RRb RR RRR ww RRRR RR", byOwner},
-	opRevert:          {"revert", "revert", "reverted", "RbRR Rb RRR ww RRb RR RRR ww RRRR RR", byOwner},
-	opMerge:           {"merge", "merge of deleted checkpoints", "merged", "iiii ib iiw ww Rii RR RRR bw iiii Rb", byOwner},
-	opBackup:          {"backup", "backup", "backed up", "iiii iw iii ww Rbb RR iii bi iiii Rb", byOwner},
-	opReplication:     {"replication", "replication", "replicated", "iiii iw iii iw Rbb RR iii bi iiii Rb", byOwner},
-	opRestore:         {"restore", "restore", "restored", "RbRR Rb RRw ww RRR RR RRR RR RRRR RR", byHandlerWhileOff},
-	opClone:           {"clone", "clone", "cloned", "RbRR Rb RRw bb Rbb RR RRR bR RRRR RR", byHandlerWhileOff},
-	opCheckpointClone: {"checkpoint-clone", "clone of a checkpoint", "cloned", "bbbb Rb bbw bb Rbb RR RRR bR bbbb Rb", byHandler},
-	opCreate:          {"create", "creation", "created", "RbRR Rb RRw ww RRR RR RRR RR RRRR RR", byHandler},
-	opImport:          {"import", "import", "imported", "RbRR Rb RRw ww RRR RR RRR RR RRRR RR", byHandler},
-	opRename:          {"rename", "rename", "renamed", "RbRR Rb RRR ww RRR RR RRR RR RRRR RR", byHandlerWhileOff},
-	opTemplate:        {"template", "conversion", "converted", "RbRR Rb RRR ww RRR RR RRR RR RRRR RR", byHandlerWhileOff},
-	opDelete:          {"delete", "deletion", "removed", "RbRR Rb RRR ww RRR RR RRR RR RRRR RR", byHandlerWhileOff},
-	opSettingsChange:  {"settings-change", "change of the settings", "changed", "wwww wb wwb bb wbb RR www ww wwww Rw", byHandler},
-	opDiskChange:      {"disk-change", "change of the disks", "changed", "wwww wb www ww www RR www ww wwww Rw", byHandler},
-	opRestart:         {"restart", "restart", "restarted", "biRR Rb Riw ww RRb RR RRR ww RRRR RR", byOwner},
-	opReset:           {"reset", "reset", "reset", "biRR Rb Riw ww RRb RR RRR ww RRRR RR", byOwner},
-	opPause:           {"pause", "pause", "paused", "iiRR Rb Riw ww RRb RR RRR ww RRRi RR", byOwner},
-	opResume:          {"resume", "resume", "resumed", "biRR Rb Riw ww RRb RR RRR ww RRRR RR", byOwner},
-	opFill:            {"disk-copy", "copy of the disks", "copied", "bbRR Rb RRw ww RRR RR RRb bR bbbb Rb", byOwner},
-	opAttach:          {"attach", "attachment of disks", "given disks of a restore point", "bbii ib iib bb RRb RR RRR bb bbbb Rb", byHandler},
+// operationSet has one bit for each operation.
+type operationSet uint64
+
+func setOf(ops ...pb.Operation) (set operationSet) {
+	for _, op := range ops {
+		set |= 1 << op
+	}
+	return set
 }
 
-// OverlapOf returns what happens to the operation next while the operation running is in progress on the same VM.
-func OverlapOf(running, next pb.Operation) Overlap {
-	row := strings.ReplaceAll(operations[running].overlaps, " ", "")
-	if column := int(next) - 1; column >= 0 && column < len(row) {
-		return Overlap(row[column])
+func (s operationSet) has(op pb.Operation) bool { return op > 0 && s&setOf(op) != 0 }
+
+// overlaps sorts requested operations by what happens to them. An operation is in at most one of the sets.
+type overlaps struct{ beside, wait, interrupt operationSet }
+
+// of returns Refused for an operation that no set has.
+func (o overlaps) of(next pb.Operation) Overlap {
+	switch {
+	case o.beside.has(next):
+		return Beside
+	case o.wait.has(next):
+		return Waits
+	case o.interrupt.has(next):
+		return Interrupts
 	}
 	return Refused
 }
 
+// phase is a part of an operation in which some requested operations are handled differently.
+type phase struct {
+	includes func(activity) bool
+	overlaps overlaps
+}
+
+// OverlapOf returns what happens to the operation next while the operation running is in progress on the same VM.
+func OverlapOf(running, next pb.Operation) Overlap { return operations[running].overlaps.of(next) }
+
 // OperationName returns the name of an operation for users and scripts, such as "storage-move".
 func OperationName(op pb.Operation) string { return operations[op].name }
+
+// OperationNamed is the inverse of OperationName. It returns OPERATION_UNSPECIFIED for an unknown name.
+func OperationNamed(name string) pb.Operation {
+	for op, row := range operations {
+		if row.name == name {
+			return op
+		}
+	}
+	return pb.Operation_OPERATION_UNSPECIFIED
+}
+
+// OperatorMayCancel reports whether the role operator is enough to cancel an operation.
+func OperatorMayCancel(op pb.Operation) bool { return operations[op].byOperator }
+
+// Cancellable reports whether an operation can be cancelled at all.
+func Cancellable(op pb.Operation) bool { return !operations[op].uncancellable }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -20,14 +21,63 @@ func allOperations() (all []pb.Operation) {
 	return all
 }
 
-func TestEveryOperationHasItsRowAndColumn(t *testing.T) {
+func TestEveryOperationHasItsRow(t *testing.T) {
 	for _, op := range allOperations() {
-		row := strings.ReplaceAll(operations[op].overlaps, " ", "")
-		if len(row) != len(allOperations()) || strings.Trim(row, "bwiR") != "" {
-			t.Errorf("%v has the row %q, want one of the letters b, w, i and R for each of the %d operations", op, row, len(allOperations()))
+		row := operations[op]
+		if row.name == "" || row.noun == "" || row.participle == "" || OperationNamed(row.name) != op {
+			t.Errorf("%v has the row %+v, want a name of its own, a noun and a participle", op, row)
+		}
+		if o := row.overlaps; o.beside&o.wait|o.beside&o.interrupt|o.wait&o.interrupt != 0 {
+			t.Errorf("the row of %v has an operation in two of its sets", op)
 		}
 		if _, tested := players[op]; !tested {
 			t.Errorf("%v is missing from the test of all pairs", op)
+		}
+	}
+}
+
+// Nodes of different versions apply the same log, so no released cell may change. The file has one letter for each cell, and its
+// columns are in the order of its rows.
+func TestOverlapsAreAsReleased(t *testing.T) {
+	text, err := os.ReadFile("testdata/overlaps-format-16.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var released []pb.Operation
+	var rows []string
+	for line := range strings.Lines(string(text)) {
+		fields := strings.Fields(line)
+		released = append(released, OperationNamed(fields[0]))
+		rows = append(rows, strings.Join(fields[1:], ""))
+	}
+	if cells := len(strings.Join(rows, "")); cells != 27*27 {
+		t.Fatalf("the file has %d cells, want 729", cells)
+	}
+	for i, running := range released {
+		for j, next := range released {
+			if got, want := OverlapOf(running, next), Overlap(rows[i][j]); got != want {
+				t.Errorf("%v during %v is %c, want %c", next, running, got, want)
+			}
+		}
+	}
+}
+
+func TestPhasesAreAsReleased(t *testing.T) {
+	passing := map[pb.Operation]Overlap{opBackup: Beside, opReplication: Beside, opSettingsChange: Beside, opDiskChange: Beside}
+	for _, c := range []struct {
+		phase   activity
+		differs map[pb.Operation]Overlap
+	}{
+		{activity{op: opMigration, yields: true}, passing},
+		{activity{op: opStorageMove, yields: true, unshared: true}, passing},
+		{activity{op: opStorageMove, finishing: true}, map[pb.Operation]Overlap{opSettingsChange: Waits}},
+		{activity{op: opStorageMove, unshared: true}, map[pb.Operation]Overlap{opBackup: Waits, opReplication: Waits}},
+		{activity{op: opMerge, besideFill: true}, map[pb.Operation]Overlap{opDelete: Waits}},
+	} {
+		for _, next := range allOperations() {
+			if got, want := c.phase.overlap(next), cmp.Or(c.differs[next], OverlapOf(c.phase.op, next)); got != want {
+				t.Errorf("%v during %+v is %c, want %c", next, c.phase, got, want)
+			}
 		}
 	}
 }
@@ -299,8 +349,8 @@ func TestEveryOperationCanBeCancelled(t *testing.T) {
 	for _, op := range slices.Sorted(maps.Keys(players)) {
 		t.Run(OperationName(op), func(t *testing.T) {
 			d, task := during(t, op, players[op].running)
-			if refusal := map[pb.Operation]string{opStorageCleanup: "ends by itself", opFill: "clusterctl vm delete sql"}[op]; refusal != "" {
-				d.refused(cancelTask(task.Id, false), refusal)
+			if !Cancellable(op) {
+				d.refused(cancelTask(task.Id, false), map[pb.Operation]string{opStorageCleanup: "ends by itself", opFill: "vm delete sql"}[op])
 				return
 			}
 			if task.By != "alice" {

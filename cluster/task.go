@@ -75,8 +75,7 @@ func (d *Database) followTasksOf(c *pb.Command, name string) {
 				a.task.By = c.AskedBy
 			}
 			for _, t := range d.s.Tasks[name].GetList() {
-				// The cleanup is the last part of a storage move, and the start that of a restart.
-				if a.op == opStorageCleanup && t.Operation == opStorageMove || a.op == opStart && t.Operation == opRestart {
+				if t.Operation == operations[a.op].continues {
 					a.task.By = t.By
 				}
 			}
@@ -175,16 +174,15 @@ func (d *Database) replicationOutcome(t *pb.Task) pb.TaskOutcome {
 	return taskDone
 }
 
-// recordEnd adds a task to those that have ended. A VM keeps only its latest replication there: one every few minutes would
-// displace all other tasks.
+// recordEnd adds a task to those that have ended.
 func (d *Database) recordEnd(c *pb.Command, t *pb.Task, outcome pb.TaskOutcome) {
 	t.Outcome, t.EndedMs, t.Waiting = outcome, c.AtMs, false
 	if outcome == taskDone {
 		t.Done, t.CancelledBy = t.Total, ""
 	}
 	ended := d.s.EndedTasks
-	if t.Operation == opReplication {
-		ended = slices.DeleteFunc(ended, func(old *pb.Task) bool { return old.Operation == opReplication && old.Machine == t.Machine })
+	if operations[t.Operation].frequent {
+		ended = slices.DeleteFunc(ended, func(old *pb.Task) bool { return old.Operation == t.Operation && old.Machine == t.Machine })
 	}
 	ended = append(ended, t)
 	d.s.EndedTasks = ended[max(len(ended)-maxEndedTasks, 0):]
@@ -216,8 +214,7 @@ func TaskTitle(t *pb.Task) string {
 
 // TaskWaits returns why no node works on an open task yet, or an empty string if one does.
 func TaskWaits(s *pb.State, t *pb.Task) string {
-	waitsForClaims := t.Operation == opStop || t.Operation == opSave || isControl(t.Operation)
-	if claim, held := blockingClaim(s, t.Machine, t.Operation); held && waitsForClaims && !claim.queued {
+	if claim, held := blockingClaim(s, t.Machine, t.Operation); held && operations[t.Operation].waitsForClaims && !claim.queued {
 		return claim.describe()
 	}
 	if t.Operation == opFill {

@@ -23,14 +23,6 @@ import (
 // clusterd may hang.
 const cancelWait = 1500 * time.Millisecond
 
-// operatorsCancel are the operations that an operator may begin, and so may cancel.
-var operatorsCancel = []pb.Operation{
-	pb.Operation_OPERATION_START, pb.Operation_OPERATION_STOP, pb.Operation_OPERATION_SAVE, pb.Operation_OPERATION_MIGRATION,
-	pb.Operation_OPERATION_STORAGE_MOVE, pb.Operation_OPERATION_STORAGE_CLEANUP, pb.Operation_OPERATION_CHECKPOINT,
-	pb.Operation_OPERATION_MERGE, pb.Operation_OPERATION_BACKUP, pb.Operation_OPERATION_REPLICATION,
-	pb.Operation_OPERATION_RESTART, pb.Operation_OPERATION_RESET, pb.Operation_OPERATION_PAUSE, pb.Operation_OPERATION_RESUME,
-}
-
 // withTasks returns this node's membership after a barrier, or an error if the database format has no tasks.
 func (h *API) withTasks(ctx context.Context) (*member.Member, error) {
 	m, err := h.member()
@@ -91,7 +83,7 @@ func (h *API) TaskCancel(ctx context.Context, r *connect.Request[apipb.TaskReque
 	}
 	var tags []string
 	m.DB.View(func(s *pb.State) { tags = slices.Clone(s.Groups[info.Machine].GetTags()) })
-	if access.CallerOf(ctx).RoleFor(tags) == access.Operator && !slices.Contains(operatorsCancel, op) {
+	if access.CallerOf(ctx).RoleFor(tags) == access.Operator && !cluster.OperatorMayCancel(op) {
 		err := fmt.Errorf("task %d is a %s, which only an administrator may cancel", id, info.Operation)
 		return nil, connect.NewError(connect.CodePermissionDenied, err)
 	}
