@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quorate/cluster/client"
+	"quorate/internal/decimalflag"
 )
 
 // Commands and flags are found without regard to case.
@@ -54,6 +55,7 @@ state, 5 no quorum, 6 validation found errors, 7 timeout.`,
 	complete(cmd, "cluster", cobra.NoFileCompletions)
 	complete(cmd, "output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp))
 	readFlags(cmd)
+	decimalflag.Apply(cmd)
 	explainArgErrors(cmd)
 	cmd.SetFlagErrorFunc(unknownFlag)
 	cmd.SetGlobalNormalizationFunc(flagName)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quorate/internal/decimalflag"
 	"quorate/test/lab"
 )
 
@@ -31,6 +32,7 @@ everything again.`,
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.AddCommand(a.up(), a.down(), a.status(), a.exec(), a.logs(), a.cut(), a.heal(), a.san(), a.daemon(), a.forwardConsole())
 	root.AddCommand(a.powerCommands()...)
+	decimalflag.Apply(root)
 	return root
 }
 

@@ -1,6 +1,6 @@
 // Package edited reads files that people write by hand, or copy from another system: with a
 // byte-order mark, in UTF-16 as saved by Windows Notepad, indented with tabs, with keys in capitals
-// or with _ instead of -. Errors name the line and the key, with a suggestion.
+// or with _ instead of -. Numbers with leading zeros are decimal. Errors name the line and the key, with a suggestion.
 //
 // It is not for files that programs write for themselves.
 package edited
@@ -55,7 +55,7 @@ func read(file []byte, into any, strict bool) error {
 	if err := measureAll(doc.Content[0], reflect.TypeOf(into)); err != nil {
 		return err
 	}
-	return doc.Decode(into)
+	return decimals{}.copyOf(doc, reflect.TypeOf(into)).Decode(into)
 }
 
 // Document parses YAML into a node tree, with keys respelled to match the struct shape. It is for callers

@@ -11,10 +11,10 @@ import (
 )
 
 // TestSettingsOfEarlierVersionsMeanTheSame checks that any YAML that the previous parser accepted still has
-// the same meaning.
+// the same meaning. Only numbers with leading zeros have changed: they are no longer octal.
 func TestSettingsOfEarlierVersionsMeanTheSame(t *testing.T) {
 	values := []string{
-		"2048", "0x800", "0o4000", "04000", "2_048", "+2048", "-1", "2048.0", "2e3", "1e9", ".5", "0", "~", "null", "", "true", "yes", "off",
+		"2048", "0x800", "0o4000", "2_048", "+2048", "-1", "2048.0", "2e3", "1e9", ".5", "0", "~", "null", "", "true", "yes", "off",
 		"a b", "'2048'", `"a\tb"`, "!!int 5",
 		"&a 2048", "[]", "{}", "2001-01-02", "52:54:00:12:34:56", "52:54:00:AB:34:56", "1:30", "!!str 12", "|\n    text",
 		">-\n    more\n    text", "9223372036854775807", "1048576 # as before",
