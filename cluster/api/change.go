@@ -34,7 +34,7 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 		op = pb.Operation_OPERATION_SETTINGS_CHANGE
 	}
 	hardware := r.Msg.GetSet().GetHardware()
-	if needsStoppedVM(hardware) { // the UEFI variables are a disk, and a backup must not copy half of the change
+	if needsStoppedVM(r.Msg.GetSet()) { // the UEFI variables are a disk, and a backup must not copy half of the change
 		op = pb.Operation_OPERATION_DISK_CHANGE
 	}
 	if m.DB.View(func(s *pb.State) { err = checkHardwareChange(s, hardware) }); err != nil {
@@ -140,7 +140,7 @@ func savedForChange(ctx context.Context, m *member.Member, r *apipb.VmChangeRequ
 		switch {
 		case g != nil && g.Type != cluster.TypeVM:
 			err = fmt.Errorf("%s is not a VM: see `clusterctl group set --help`", r.Name)
-		case !saved || r.GetSet() != nil && !needsStoppedVM(r.GetSet().Hardware) || onlyLimits(r):
+		case !saved || r.GetSet() != nil && !needsStoppedVM(r.GetSet()) || onlyLimits(r):
 		default:
 			err = fmt.Errorf("%s is saved, and will resume with its current devices: "+
 				"start it first, or discard its saved state with `clusterctl vm discard-state %s`", r.Name, shell.Quote(r.Name))

@@ -12,6 +12,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/choice"
+	"quorate/internal/vmsetting"
 	"quorate/resources/vm"
 )
 
@@ -23,7 +24,8 @@ func hardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
 		}
 		return vm.Hardware{}, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	if err := cluster.Has(s, cluster.SizingFormat); err != nil && (r.GetMaxMemoryMib() != 0 || r.GetMaxCpus() != 0) {
+	requested := vmsetting.Read(r)
+	if err := cluster.Has(s, requested.Since()); err != nil {
 		return vm.Hardware{}, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	if err := cluster.CheckTags(r.GetTags()...); err != nil {
@@ -36,14 +38,19 @@ func hardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
 	return vm.Hardware{
 		OS: r.GetOs(), Firmware: r.GetFirmware(), SecureBoot: secureBoot, TPM: tpm, Clock: r.GetClock(), Sockets: int(r.GetSockets()),
 		DiskBus: r.GetDiskBus(), CardModel: r.GetCardModel(), Boot: r.GetBoot(), OnShutdown: r.GetOnShutdown(), Description: r.GetDescription(),
-		Tags: r.GetTags(), MaxMemoryMiB: r.GetMaxMemoryMib(), MaxCPUs: int(r.GetMaxCpus()),
+		Tags: r.GetTags(), MaxMemoryMiB: r.GetMaxMemoryMib(), MaxCPUs: int(r.GetMaxCpus()), Requested: requested,
 		NewDevices: cluster.FormatOf(s) >= cluster.DevicesFormat, Serials: cluster.FormatOf(s) >= cluster.SerialFormat,
 	}, nil
 }
 
-// needsStoppedVM reports whether a change of the hardware, which may be nil, is one for a VM that is off.
-func needsStoppedVM(r *apipb.VmSetHardware) bool {
-	return r != nil && (r.Firmware != nil || r.SecureBoot != nil || r.Tpm != nil || r.UpdateCertificates)
+// needsStoppedVM reports whether a change of settings, which may be nil, is one for a VM that is off.
+func needsStoppedVM(r *apipb.VmSet) bool {
+	for key := range vmsetting.Read(r) {
+		if setting, _ := vmsetting.ByKey(key); setting.Applies == vmsetting.WhileOff {
+			return true
+		}
+	}
+	return r.GetHardware().GetUpdateCertificates()
 }
 
 // checkHardwareChange refuses a change of the hardware, which may be nil, that some node would not understand or cannot

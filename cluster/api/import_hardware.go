@@ -87,6 +87,9 @@ func overrideSettings(m *member.Member, s *vm.Settings, files *importer, r *apip
 			files.from.name)
 	}
 	s.CPUModel, s.Tags, s.MaxMemoryMiB, s.MaxCPUs = modelForNew(r.CpuModel), checked.Tags, checked.MaxMemoryMiB, checked.MaxCPUs
+	if err := checked.AddOtherSettings(s); err != nil {
+		return rpcerr.Invalidf("%w", err)
+	}
 	if h.GetOnShutdown() != "" {
 		if s.OnShutdown, err = choice.Of(h.GetOnShutdown(), vm.ShutdownActs); err != nil {
 			return rpcerr.Invalidf("on shutdown: %w", err)

@@ -3,13 +3,15 @@ package member
 import (
 	"cmp"
 	"errors"
-	"time"
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster"
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
 	"quorate/internal/rpcerr"
+	"quorate/internal/vmsetting"
 	"quorate/resources/vm/changes"
 )
 
@@ -17,10 +19,7 @@ import (
 func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Change, error) {
 	switch k := r.Change.(type) {
 	case *apipb.VmChangeRequest_Set:
-		c := settingsOf(k.Set)
-		var err error
-		c.Hardware, err = m.hardwareChange(k.Set.Hardware)
-		return c, err
+		return m.settingsChange(k.Set)
 	case *apipb.VmChangeRequest_AddDisk:
 		d := k.AddDisk
 		c := changes.AddDisk{Path: d.Path, Format: d.Format, Size: d.Size, Bus: d.Bus, MaxIOPS: d.MaxIops, MaxThroughput: d.MaxThroughput}
@@ -64,24 +63,29 @@ func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Chan
 	return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("the request contains no change that this node's version supports"))
 }
 
-func settingsOf(s *apipb.VmSet) changes.Set {
-	c := changes.Set{
-		MemoryMiB: s.MemoryMib, CPUs: optionalInt(s.Cpus), Sockets: optionalInt(s.Sockets), Description: s.Description, OnShutdown: s.OnShutdown,
-		Boot: s.Boot,
+// settingsChange converts a request to change settings, and resolves the names in it that depend on the cluster.
+func (m *Member) settingsChange(r *apipb.VmSet) (c changes.Set, err error) {
+	values := vmsetting.Read(r)
+	if r.CpuModel != nil {
+		values["cpu_model"] = agent.ModelNamed(*r.CpuModel)
 	}
-	if s.CpuModel != nil {
-		model := agent.ModelNamed(*s.CpuModel)
-		c.CPUModel = &model
+	var format uint32
+	m.DB.View(func(s *pb.State) {
+		format = cluster.FormatOf(s)
+		if name, given := values["machine_type"].(string); given {
+			values["machine_type"], err = cluster.ChooseMachineType(s, name)
+		}
+	})
+	if err != nil {
+		return c, rpcerr.Refusedf("%w", err)
 	}
-	c.MaxMemoryMiB, c.MaxCPUs = s.MaxMemoryMib, optionalInt(s.MaxCpus)
-	if s.Tags != nil {
-		c.Tags = &s.Tags.All
+	c = changes.SetOf(values)
+	c.Hardware = changes.Hardware{
+		UpgradeDevices:     r.Hardware.GetUpgradeDevices(),
+		Serials:            r.Hardware.GetUpgradeDevices() && format >= cluster.SerialFormat,
+		UpdateCertificates: r.Hardware.GetUpdateCertificates(),
 	}
-	if s.StopTimeoutMs != nil {
-		limit := time.Duration(*s.StopTimeoutMs) * time.Millisecond
-		c.StopTimeout = &limit
-	}
-	return c
+	return c, nil
 }
 
 func optionalInt[T int32 | uint32](n *T) *int {

@@ -2,16 +2,13 @@ package member
 
 import (
 	"context"
-	"time"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/survey"
-	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
-	"quorate/resources/vm/changes"
 	"quorate/resources/vm/firmware"
 )
 
@@ -33,29 +30,6 @@ func (m *Member) WithNewDevices(settings vm.Settings) vm.Settings {
 		}
 	})
 	return settings
-}
-
-// hardwareChange converts the hardware of a request, which may be nil.
-func (m *Member) hardwareChange(r *apipb.VmSetHardware) (c changes.Hardware, err error) {
-	if r == nil {
-		return c, nil
-	}
-	c = changes.Hardware{
-		Firmware: r.Firmware, SecureBoot: r.SecureBoot, TPM: r.Tpm, Clock: r.Clock, Freeze: r.Freeze, UpgradeDevices: r.UpgradeDevices,
-		UpdateCertificates: r.UpdateCertificates,
-	}
-	m.DB.View(func(s *pb.State) { c.Serials = r.UpgradeDevices && cluster.FormatOf(s) >= cluster.SerialFormat })
-	if r.FreezeEveryMs != nil {
-		c.FreezeEvery = new(time.Duration(*r.FreezeEveryMs) * time.Millisecond)
-	}
-	if r.MachineType != nil {
-		c.MachineType = new("")
-		m.DB.View(func(s *pb.State) { *c.MachineType, err = cluster.ChooseMachineType(s, *r.MachineType) })
-	}
-	if err != nil {
-		return c, rpcerr.Refusedf("%w", err)
-	}
-	return c, nil
 }
 
 // CertificatesOf returns the Secure Boot certificates of the VM in folder, or nil if it has no Secure Boot.

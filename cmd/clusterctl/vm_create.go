@@ -15,11 +15,11 @@ import (
 )
 
 type cmdVMCreate struct {
-	app          *app
-	req          apipb.VmCreateRequest
-	memory, disk size
-	hardware     hardwareFlags
-	cloudInit    cloudInitFlags
+	app       *app
+	req       apipb.VmCreateRequest
+	disk      size
+	hardware  hardwareFlags
+	cloudInit cloudInitFlags
 }
 
 func (c *cmdVMCreate) command() *cobra.Command {
@@ -44,49 +44,42 @@ The new VM is off. Add it to the cluster with ` + "`clusterctl vm add`" + ` and 
 			`192.0.2.10/24 --gateway 192.0.2.1
   clusterctl vm create DC1 --os windows --memory 4GiB --disk-size 60GiB --iso W2022.iso --drivers virtio-win.iso`,
 		ValidArgsFunction: cobra.NoFileCompletions,
-		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if c.req.Hardware, err = c.hardware.request(c.app, cmd); err == nil {
-				c.req.CloudInit, err = c.cloudInit.request(len(c.req.Networks))
+		PreRunE: func(*cobra.Command, []string) (err error) {
+			c.req.Hardware = c.hardware.devices()
+			if err := c.hardware.settings.write(&c.req); err != nil {
+				return err
 			}
+			c.req.CloudInit, err = c.cloudInit.request(len(c.req.Networks))
 			return err
 		},
 		RunE: c.app.long(c.run),
 	}
-	c.memory = 1 << 30
+	c.req.MemoryMib, c.req.Cpus = 1024, 1
 	f := cmd.Flags()
 	f.StringVar(&c.req.Volume, "volume", "", "shared `volume` for the VM (default: the only one)")
-	f.Var(memorySize{&c.memory}, "memory", "memory, as in 2GiB")
-	f.Int32Var(&c.req.Cpus, "cpus", 1, "`number` of vCPUs")
-	f.StringVar(&c.req.CpuModel, "cpu-model", "", "CPU `model`: cluster, host, or a QEMU model (default: cluster)")
 	f.Var(&c.disk, "disk-size", "size of its disk, as in 40GiB (default with --image: the size of the image)")
 	f.StringVar(&c.req.Image, "image", "", "uploaded image or `file` to copy the disk from, such as raw, qcow2, VMDK or VHDX")
-	f.StringVar(&c.req.Iso, "iso", "", "uploaded ISO image or `file` to install from")
 	f.StringArrayVar(&c.req.Networks, "network", nil, "virtual `network` for a NIC, or a bridge that all nodes have; can be repeated")
-	c.hardware.add(c.app, cmd)
+	c.hardware.add(c.app, cmd, &c.req, helpForNew)
 	c.cloudInit.add(cmd)
 	cmd.MarkFlagsOneRequired("image", "disk-size")
 	complete(cmd, "volume", c.app.names(volumeNames))
 	complete(cmd, "image", c.app.mediaNames(cobra.ShellCompDirectiveDefault))
-	complete(cmd, "iso", c.app.mediaNames(cobra.ShellCompDirectiveDefault))
-	complete(cmd, "cpu-model", cobra.FixedCompletions([]string{"cluster", "host", "x86-64-v2"}, cobra.ShellCompDirectiveNoFileComp))
 	complete(cmd, "network", c.app.names(vnetNames))
 	return cmd
 }
 
 func (c *cmdVMCreate) run(ctx context.Context, cl *client.Client, args []string) error {
-	if c.memory < 1<<20 {
-		return usage("--memory %s is less than 1 MiB: add a unit, as in 2GiB", c.memory.String())
-	}
 	if c.req.Cpus < 1 {
 		return usage("--cpus %d: a VM needs at least 1", c.req.Cpus)
 	}
-	c.req.Name, c.req.MemoryMib, c.req.DiskSize = args[0], int64(c.memory)>>20, int64(c.disk)
-	for _, file := range []*string{&c.req.Image, &c.req.Iso} {
-		var err error
-		if *file, err = c.app.fileOrMedium(*file); err != nil {
-			return err
-		}
+	image, err := c.app.fileOrMedium(c.req.Image)
+	if err != nil {
+		return err
 	}
+	c.req.Name = args[0]
+	c.req.Image = image
+	c.req.DiskSize = int64(c.disk)
 	end := func() {}
 	if c.req.Image != "" {
 		end = c.app.showCopyProgress(ctx, cl, c.req.Name, c.req.Image)

@@ -16,12 +16,12 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
 	"quorate/internal/shell"
+	"quorate/internal/vmsetting"
 )
 
 type cmdVMImport struct {
 	app      *app
 	req      apipb.VmImportRequest
-	memory   size
 	networks []string
 	from     string
 	hardware hardwareFlags
@@ -62,8 +62,9 @@ interrupted, so with --from, root on this node needs a key that ssh can use with
   clusterctl vm import win2022.vhdx --os windows --memory 8GiB --cpus 4 --network br0`,
 		ValidArgsFunction: c.app.mediaNames(cobra.ShellCompDirectiveDefault),
 	}
-	cmd.RunE = c.app.long(func(ctx context.Context, cl *client.Client, args []string) (err error) {
-		if c.req.Hardware, err = c.hardware.request(c.app, cmd); err != nil {
+	cmd.RunE = c.app.long(func(ctx context.Context, cl *client.Client, args []string) error {
+		c.req.Hardware = c.hardware.devices()
+		if err := c.hardware.settings.write(&c.req); err != nil {
 			return err
 		}
 		return c.run(ctx, cl, args)
@@ -77,9 +78,6 @@ interrupted, so with --from, root on this node needs a key that ssh can use with
 		"virtual `network` or bridge for the NICs; \"VM Network=br0\" for those that were on \"VM Network\"; can be repeated")
 	f.StringVar(&c.from,
 		"from", "", "`directory` on another computer that contains the files, as in ssh://root@esxi1/vmfs/volumes/datastore1/sql")
-	f.Var(memorySize{&c.memory}, "memory", "memory, as in 4GiB (default: unchanged)")
-	f.Int32Var(&c.req.Cpus, "cpus", 0, "`number` of vCPUs (default: unchanged)")
-	f.StringVar(&c.req.CpuModel, "cpu-model", "", "CPU `model`: cluster, host, or a QEMU model (default: cluster)")
 	f.StringVar(&c.req.Vm, "vm", "", "`name` of the VM to import from an appliance that has several (default: all)")
 	f.StringVar(&c.req.BootDisk, "boot-disk", "", "`file` of the disk that the VM boots from (default: unchanged)")
 	f.BoolVar(&c.req.DiscardState, "discard-state", false, "import a suspended VM without its memory, as after a power failure")
@@ -87,18 +85,11 @@ interrupted, so with --from, root on this node needs a key that ssh can use with
 	f.BoolVar(&c.start, "start", false, "start the VM at once, and copy its disks while it runs")
 	addEarlyStartFlags(cmd, &c.early)
 	c.app.addPlaceFlag(cmd, &c.req.Place, "with --start: "+ownerOnHelp)
-	c.hardware.add(c.app, cmd)
-	for flag, help := range map[string]string{
-		"os": "operating `system` of the guest: linux, windows or other", "firmware": "`firmware`: bios or uefi",
-		"secure-boot": "with uefi, start only signed systems", "tpm": "give it a TPM 2.0", "disk-bus": "`bus` of all disks: virtio, scsi or sata",
-		"card": "`model` of all NICs: virtio or e1000e", "clock": "`time` of its hardware clock: utc or local",
-		"sockets": "`number` of sockets that the vCPUs are divided among", "boot": "first boot `device`: disk, cd or network",
-	} {
-		f.Lookup(flag).Usage = help + " (default: unchanged)"
-	}
-	for _, flag := range []string{"vm", "cpu-model"} {
-		complete(cmd, flag, cobra.NoFileCompletions)
-	}
+	c.hardware.settings.zeroKeeps = true
+	c.hardware.add(c.app, cmd, &c.req, helpForImport)
+	f.Lookup("disk-bus").Usage = "`bus` of all disks: virtio, scsi or sata (default: unchanged)"
+	f.Lookup("card").Usage = "`model` of all NICs: virtio or e1000e (default: unchanged)"
+	complete(cmd, "vm", cobra.NoFileCompletions)
 	complete(cmd, "name", cobra.NoFileCompletions)
 	complete(cmd, "from", cobra.NoFileCompletions)
 	complete(cmd, "volume", c.app.names(volumeNames))
@@ -106,10 +97,15 @@ interrupted, so with --from, root on this node needs a key that ssh can use with
 	return cmd
 }
 
-func (c *cmdVMImport) run(ctx context.Context, cl *client.Client, args []string) error {
-	if c.memory != 0 && c.memory < 1<<20 {
-		return usage("--memory %s is less than 1 MiB: add a unit, as in 2GiB", c.memory.String())
+// helpForImport says of the settings that the files of another hypervisor describe that they stay as they are.
+func helpForImport(s vmsetting.Setting) string {
+	if slices.Contains([]string{"memory_mib", "cpus", "sockets", "os", "firmware", "secure_boot", "tpm", "clock", "boot"}, s.Key) {
+		s.Default = "unchanged"
 	}
+	return helpForNew(s)
+}
+
+func (c *cmdVMImport) run(ctx context.Context, cl *client.Client, args []string) error {
 	if c.req.Cpus < 0 {
 		return usage("--cpus %d: a VM needs at least 1", c.req.Cpus)
 	}
@@ -118,8 +114,6 @@ func (c *cmdVMImport) run(ctx context.Context, cl *client.Client, args []string)
 	} else if c.early.NoWait || c.early.Bandwidth != 0 || c.req.Place != nil {
 		return usage("--no-wait, --bandwidth and --on are for a VM that runs during its import: add --start")
 	}
-	c.req.MemoryMib = int64(c.memory) >> 20
-	c.req.Os, c.req.Firmware = c.req.Hardware.GetOs(), c.req.Hardware.GetFirmware() // nodes of an earlier version read only these
 	if err := c.chooseNetworks(); err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"time"
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
@@ -15,15 +14,10 @@ import (
 )
 
 type cmdVMSet struct {
-	app                                  *app
-	memory                               size
-	cpus, sockets                        int32
-	growth                               growthFlags
-	model, boot, onShutdown, description string
-	name                                 string
-	tags                                 []string
-	stopTimeout                          time.Duration
-	hardware                             setHardwareFlags
+	app                                *app
+	name                               string
+	settings                           settingFlags
+	upgradeDevices, updateCertificates bool
 }
 
 func (c *cmdVMSet) command() *cobra.Command {
@@ -46,20 +40,9 @@ Disks and NICs have their own commands: vm disk and vm nic.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.name, "name", "", "new `name`")
-	f.Var(memorySize{&c.memory}, "memory", "memory, as in 2GiB")
-	f.Int32Var(&c.cpus, "cpus", 0, "`number` of vCPUs")
-	c.growth.add(cmd)
-	f.Int32Var(&c.sockets, "sockets", 0, "`number` of sockets that the vCPUs are divided among; 0: the default, one socket")
-	f.StringVar(&c.model, "cpu-model", "", "CPU `model`: cluster, host, or a QEMU model")
-	f.DurationVar(&c.stopTimeout, "stop-timeout", 0, "`time` that the guest has to shut down; 0: the default, 1m")
-	f.StringVar(&c.boot, "boot", "", "first boot device: `disk`, cd or network")
-	f.StringVar(&c.onShutdown, "on-shutdown", "", "what happens when the guest shuts itself down: `restart` or stay-off")
-	f.StringVar(&c.description, "description", "", "`text` that describes the VM")
-	f.StringArrayVar(&c.tags, "tag", nil, "`tag` that replaces the current tags; can be repeated, and empty for none")
-	complete(cmd, "cpu-model", cobra.FixedCompletions([]string{"cluster", "host", "x86-64-v2"}, cobra.ShellCompDirectiveNoFileComp))
-	complete(cmd, "boot", cobra.FixedCompletions(wordLists["boot"].words, cobra.ShellCompDirectiveNoFileComp))
-	complete(cmd, "on-shutdown", cobra.FixedCompletions(wordLists["on-shutdown"].words, cobra.ShellCompDirectiveNoFileComp))
-	c.hardware.add(cmd)
+	f.BoolVar(&c.updateCertificates, "update-certificates", false, "add the Secure Boot certificates that new VMs get")
+	f.BoolVar(&c.upgradeDevices, "upgrade-devices", false, "add the devices that new VMs get: a generation ID and a tablet")
+	c.settings.add(c.app, cmd, &apipb.VmSet{}, helpForChange)
 	cmd.RunE = c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 		set, err := c.request(cmd)
 		if err != nil {
@@ -89,39 +72,14 @@ Disks and NICs have their own commands: vm disk and vm nic.`,
 
 // request makes the request from the flags.
 func (c *cmdVMSet) request(cmd *cobra.Command) (*apipb.VmSet, error) {
-	set, r := cmd.Flags().Changed, &apipb.VmSet{Hardware: c.hardware.request(cmd)}
-	if set("memory") {
-		if c.memory < 1<<20 {
-			return nil, usage("--memory %s is less than 1 MiB: add a unit, as in 2GiB", c.memory.String())
-		}
-		r.MemoryMib = proto.Int64(int64(c.memory) >> 20)
+	r := &apipb.VmSet{}
+	if c.upgradeDevices || c.updateCertificates {
+		r.Hardware = &apipb.VmSetHardware{UpgradeDevices: c.upgradeDevices, UpdateCertificates: c.updateCertificates}
 	}
-	if set("cpus") {
-		r.Cpus = &c.cpus
+	if err := c.settings.write(r); err != nil {
+		return nil, err
 	}
-	c.growth.applyTo(r)
-	if set("sockets") {
-		r.Sockets = &c.sockets
-	}
-	if set("cpu-model") {
-		r.CpuModel = &c.model
-	}
-	if set("stop-timeout") {
-		r.StopTimeoutMs = proto.Int64(c.stopTimeout.Milliseconds())
-	}
-	if set("boot") {
-		r.Boot = &c.boot
-	}
-	if set("on-shutdown") {
-		r.OnShutdown = &c.onShutdown
-	}
-	if set("description") {
-		r.Description = &c.description
-	}
-	if set("tag") {
-		r.Tags = &apipb.VmTags{All: c.tags}
-	}
-	if proto.Size(r) == 0 && !set("name") {
+	if proto.Size(r) == 0 && !cmd.Flags().Changed("name") {
 		return nil, usage("name a setting: --name, --memory, --cpus, --sockets, --cpu-model, --stop-timeout, --boot, --on-shutdown, " +
 			"--description, --tag, or another one from --help")
 	}

@@ -67,21 +67,6 @@ func parseMiB(text string) (int64, error) {
 	return bytes >> 20, err
 }
 
-// growthFlags are the limits up to which a running VM can get memory and vCPUs.
-type growthFlags struct{ memoryMiB, cpus limit }
-
-func (g *growthFlags) add(cmd *cobra.Command) {
-	g.memoryMiB.parse, g.cpus.parse = parseMiB, parseCount
-	cmd.Flags().Var(&g.memoryMiB, "max-memory", "`size` up to which memory can be added while the VM runs, as in 16GiB, or none")
-	cmd.Flags().Var(&g.cpus, "max-cpus", "`number` up to which vCPUs can be added while the VM runs, or none")
-}
-
-func (g *growthFlags) applyTo(r *apipb.VmSet) {
-	if r.MaxMemoryMib = g.memoryMiB.value; g.cpus.value != nil {
-		r.MaxCpus = proto.Int32(int32(*g.cpus.value))
-	}
-}
-
 // diskLimitFlags are the limits of a disk.
 type diskLimitFlags struct{ iops, throughput limit }
 

@@ -23,24 +23,18 @@ type wordList struct {
 }
 
 // wordLists maps each flag name to the words that the flag accepts.
-var wordLists = map[string]wordList{
+var wordLists = withSettingWords(map[string]wordList{
 	"bus":           {words: vmwords.DiskBuses},
-	"boot":          {words: vmwords.BootOrders},
 	"card":          {words: vmwords.CardModels},
-	"clock":         {words: vmwords.Clocks},
 	"compress":      {words: []string{"auto", "on", "off"}},
 	"controller":    {words: []string{"usb", "scsi"}},
 	"converge":      {words: []string{"wait", "pause", "bandwidth", "throttle"}, many: true},
 	"disk-bus":      {words: vmwords.DiskBuses},
-	"firmware":      {words: vmwords.Firmwares},
 	"format":        {words: []string{"raw", "qcow2"}},
 	"force":         {words: []string{"stop", "save", "wait"}},
-	"freeze":        {words: vmwords.FreezeModes},
 	"level":         {words: []string{"off", "rules", "low", "medium", "high"}},
 	"model":         {words: vmwords.CardModels},
 	"on-failure":    {words: []string{"move", "stay"}},
-	"on-shutdown":   {words: vmwords.ShutdownActs},
-	"os":            {words: vmwords.Systems},
 	"priority":      {words: []string{"high", "medium", "low", "no-auto-start"}},
 	"quorum":        {words: modes()},
 	"role":          {words: []string{"cluster", "cluster-and-client", "none"}},
@@ -58,7 +52,6 @@ var wordLists = map[string]wordList{
 	"hours":         {words: []string{"any"}, open: true},
 	"kind":          {words: notify.Kinds, many: true, open: true},
 	"ip":            {words: []string{"none"}, open: true},
-	"machine-type":  {words: []string{"latest"}, open: true},
 	"needs":         {words: []string{"none"}, open: true},
 	"possible":      {words: []string{"any"}, open: true},
 	"preferred":     {words: []string{"none"}, open: true},
@@ -66,7 +59,7 @@ var wordLists = map[string]wordList{
 	"restarts":      {words: []string{"default"}, open: true},
 	"warn":          {words: []string{"default"}, open: true},
 	"watch-service": {words: []string{"none"}, open: true},
-}
+})
 
 func typesOfResources() (names []string) {
 	for _, t := range resources.Types {

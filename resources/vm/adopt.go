@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"quorate/internal/vmsetting"
 	"quorate/resources/vm/appliance"
 )
 
@@ -24,10 +25,10 @@ func Adopt(m appliance.Machine) (Settings, []string) {
 		Name: m.Name, UUID: m.UUID, MachineType: DefaultMachineType, CPUModel: ClusterCPU,
 		MemoryMiB: m.MemoryMiB, CPUs: max(1, m.CPUs), Sockets: m.Sockets,
 		OS: m.System, HyperV: m.System == appliance.Windows, TPM: m.TPM, SecureBoot: m.UEFI && m.SecureBoot,
-		Description: strings.ToValidUTF8(m.Description[:min(len(m.Description), maxDescription)], ""), Boot: m.Boot,
+		Description: strings.ToValidUTF8(m.Description[:min(len(m.Description), vmsetting.MaxDescription)], ""), Boot: m.Boot,
 	}
-	if len(m.Description) > maxDescription {
-		left = append(left, fmt.Sprintf("the end of its description: at most %d bytes are kept", maxDescription))
+	if len(m.Description) > vmsetting.MaxDescription {
+		left = append(left, fmt.Sprintf("the end of its description: at most %d bytes are kept", vmsetting.MaxDescription))
 	}
 	if id, err := uuid.Parse(m.UUID); err != nil || id == uuid.Nil || id.String() != m.UUID {
 		s.UUID = uuid.NewString()

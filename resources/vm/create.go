@@ -133,6 +133,9 @@ func (s Settings) withMACs() Settings {
 // behind, the next Create on the volume removes it.
 func Create(ctx context.Context, volumeRoot string, spec Spec) (Settings, error) {
 	s := spec.settings()
+	if err := spec.Hardware.AddOtherSettings(&s); err != nil {
+		return Settings{}, fmt.Errorf("%w: %w", ErrSpec, err)
+	}
 	if spec.Image != "" && spec.DiskSize == 0 {
 		s.Disks[0].Size = diskBlock // the image's size is not known yet
 	}

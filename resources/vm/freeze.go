@@ -15,12 +15,8 @@ const (
 	freezeNever  = vmwords.FreezeNever
 )
 
-// The default and the limits of Settings.FreezeEvery.
-const (
-	defaultFreezeEvery = time.Hour
-	minFreezeEvery     = time.Minute
-	maxFreezeEvery     = 7 * 24 * time.Hour
-)
+// defaultFreezeEvery is the default of Settings.FreezeEvery.
+const defaultFreezeEvery = time.Hour
 
 // FreezesForBackup reports whether the guest is frozen for a backup.
 func (s Settings) FreezesForBackup() bool { return s.Freeze != freezeNever }

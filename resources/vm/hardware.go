@@ -3,11 +3,13 @@ package vm
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os/exec"
+	"reflect"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
+	"quorate/internal/vmsetting"
 	"quorate/internal/vmwords"
 	"quorate/resources"
 	"quorate/resources/vm/firmware"
@@ -49,12 +51,8 @@ const (
 	scsiSlots = 16
 )
 
-// Limits of a VM's description, tags and VLANs.
-const (
-	maxDescription = 4096 // bytes
-	maxTags        = 32
-	maxVLAN        = 4094 // IEEE 802.1Q-2018, 9.6: 4095 is reserved
-)
+// maxVLAN is the highest VLAN ID. IEEE 802.1Q-2018, 9.6 reserves 4095.
+const maxVLAN = 4094
 
 // Hardware is a new VM's configuration other than its memory, vCPUs, disk and NICs. Empty fields get defaults
 // that depend on the guest OS.
@@ -82,6 +80,8 @@ type Hardware struct {
 	NewDevices bool
 	// Serials gives the disks serial numbers.
 	Serials bool
+	// Requested has all settings of a request. A setting whose default does not depend on the guest OS needs no field above.
+	Requested vmsetting.Values
 }
 
 // applyTo returns the settings of a new VM with this hardware. Windows gets devices for which its installer
@@ -128,22 +128,15 @@ func (h Hardware) applyTo(s Settings) Settings {
 	return s
 }
 
-// ForBoot returns the settings with the hardware that is chosen each time the VM boots. The running VM keeps it in its record, so
-// it stays the same when the VM migrates, or resumes from a saved state or a checkpoint.
-func (s Settings) ForBoot() Settings {
-	s.GuestAgent, s.CDDrive, s.VHost = true, true, true
-	s.DIMMs, s.AddedCPUs = nil, nil
-	s.Revision = newestRevision
-	s.IOPorts = s.chooseIOPorts()
-	// Red Hat's machine types switch host-phys-bits on.
-	s.FixedAddressBits = strings.Contains(s.MachineType, "-rhel")
-	// The kernels of some cloud images, such as Debian 12's genericcloud, have no AHCI driver and would not find cloud-init's ISO image.
-	// Windows has no driver for virtio-scsi, and another guest that boots from SATA may have none either.
-	s.SCSIDrive = 0
-	if s.OS != "windows" && (len(s.Disks) == 0 || s.Disks[0].bus() != SATA) {
-		s.SCSIDrive = 1 + slices.Index([]string{s.ISO, s.Drivers}, seedFile)
+// AddOtherSettings stores those of h.Requested in s that Hardware has no field for.
+func (h Hardware) AddOtherSettings(s *Settings) error {
+	others := maps.Clone(h.Requested)
+	for f := range reflect.TypeFor[Settings]().Fields() {
+		if _, has := reflect.TypeOf(h).FieldByName(f.Name); has {
+			delete(others, vmsetting.KeyOf(f))
+		}
 	}
-	return s
+	return others.StoreIn(s)
 }
 
 // normalizeValue converts a value such as UEFI or Stay_off to its canonical spelling.
@@ -176,15 +169,6 @@ func (s Settings) validateHardware() (faults []error) {
 			fault("%s %q must be one of %s", key, value, strings.Join(known, ", "))
 		}
 	}
-	oneOf("os", s.OS, Systems)
-	oneOf("firmware", s.Firmware, Firmwares)
-	oneOf("clock", s.Clock, Clocks)
-	oneOf("boot", s.Boot, BootOrders)
-	oneOf("on_shutdown", s.OnShutdown, ShutdownActs)
-	oneOf("freeze", s.Freeze, FreezeModes)
-	if t := s.FreezeEvery; t != 0 && (t < minFreezeEvery || t > maxFreezeEvery) {
-		fault("freeze_every %v must be between %v and %v", t, minFreezeEvery, maxFreezeEvery)
-	}
 	if s.GenerationID != "" && !uuidShape.MatchString(s.GenerationID) {
 		fault("generation_id %q must have the form xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx in hexadecimal", s.GenerationID)
 	}
@@ -201,12 +185,6 @@ func (s Settings) validateHardware() (faults []error) {
 	}
 	if s.Sockets < 0 || s.Sockets > 0 && s.possibleCPUs()%s.Sockets != 0 {
 		fault("sockets %d must divide the %d vCPUs into equal parts", s.Sockets, s.possibleCPUs())
-	}
-	if len(s.Description) > maxDescription || !utf8.ValidString(s.Description) {
-		fault("description has %d bytes; at most %d of UTF-8 are allowed", len(s.Description), maxDescription)
-	}
-	if len(s.Tags) > maxTags {
-		fault("there are %d tags; at most %d are allowed", len(s.Tags), maxTags)
 	}
 	taken := map[string]bool{}
 	place := func(key, bus string, slot int) {

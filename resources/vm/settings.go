@@ -13,6 +13,7 @@ import (
 	"quorate/internal/bounded"
 	"quorate/internal/durable"
 	"quorate/internal/edited"
+	"quorate/internal/vmsetting"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -26,7 +27,8 @@ const (
 	DefaultCPUModel = "x86-64-v2"
 )
 
-// Settings describe a VM. Relative paths are relative to the VM's directory.
+// Settings describe a VM. Relative paths are relative to the VM's directory. Each field has a row in vmsetting.Table, except for the
+// lists of devices and the fields of runState.
 type Settings struct {
 	// Name is the VM's name in the cluster. The name of its directory takes precedence.
 	Name string `yaml:"name"`
@@ -41,40 +43,21 @@ type Settings struct {
 	// MaxMemoryMiB and MaxCPUs are the limits up to which a running VM can get memory and vCPUs; 0: it gets none.
 	MaxMemoryMiB int64 `yaml:"max_memory_mib,omitempty" measure:"memory-mib" since:"16"`
 	MaxCPUs      int   `yaml:"max_cpus,omitempty" since:"16"`
-	// DIMMs and AddedCPUs are set in the settings of a running VM: the part of MemoryMiB, and the indexes of those of its CPUs, that
-	// it got after it booted. They are never in a settings file.
+	// DIMMs and AddedCPUs belong to a running VM: see runState.
 	DIMMs     []DIMM `yaml:"dimms,omitempty" since:"16"`
 	AddedCPUs []int  `yaml:"added_cpus,omitempty" since:"16"`
 	// CPUModel is cluster, host, x86-64-v2, x86-64-v3, or one of QEMU's models.
 	CPUModel string `yaml:"cpu_model"`
-	// CPUFrom is cluster in the settings of a running VM that was started with the cluster's
-	// model. It is never in a settings file.
-	CPUFrom string `yaml:"cpu_from,omitempty"`
-	// GuestAgent is set in the settings of a running VM that has a port for QEMU's guest
-	// agent. It is never in a settings file.
-	GuestAgent bool `yaml:"guest_agent,omitempty"`
-	// CDDrive is set in the settings of a running VM that has a CD drive, even without an ISO image. It is
-	// never in a settings file.
-	CDDrive bool `yaml:"cd_drive,omitempty"`
-	// VHost is set in the settings of a running VM whose NICs offer only the features that the kernel
-	// supports (vhost), and whose vCPUs have the address bits that its memory needs, on every node. It is
-	// never in a settings file.
-	VHost bool `yaml:"vhost,omitempty" since:"11"`
-	// SCSIDrive is set in the settings of a running VM whose first (1) or second (2) CD drive is on the SCSI bus instead of SATA.
-	// It is never in a settings file.
-	SCSIDrive int `yaml:"scsi_drive,omitempty" since:"16"`
-	// FixedAddressBits is set in the settings of a running VM whose vCPUs ignore that its machine type asks for the host's
-	// physical address width. It is never in a settings file.
-	FixedAddressBits bool `yaml:"fixed_address_bits,omitempty" since:"16"`
-	// IOPorts are set in the settings of a running VM: the PCI slots whose root ports have an I/O window. They are never in a
-	// settings file.
-	IOPorts []int `yaml:"io_ports,omitempty,flow" since:"16"`
-	// Revision is set in the settings of a running VM: the revision of the hardware with which it has booted. It is never in a
-	// settings file.
-	Revision int `yaml:"revision,omitempty" since:"17"`
-	// Overlays are set in the settings of a running VM with checkpoints: for the path of each
-	// disk the files above it, the lowest first. They are never in a settings file.
-	Overlays map[string][]string `yaml:"overlays,omitempty" since:"13"`
+	// These fields belong to a running VM too.
+	CPUFrom          string              `yaml:"cpu_from,omitempty"`
+	GuestAgent       bool                `yaml:"guest_agent,omitempty"`
+	CDDrive          bool                `yaml:"cd_drive,omitempty"`
+	VHost            bool                `yaml:"vhost,omitempty" since:"11"`
+	SCSIDrive        int                 `yaml:"scsi_drive,omitempty" since:"16"`
+	FixedAddressBits bool                `yaml:"fixed_address_bits,omitempty" since:"16"`
+	IOPorts          []int               `yaml:"io_ports,omitempty,flow" since:"16"`
+	Revision         int                 `yaml:"revision,omitempty" since:"17"`
+	Overlays         map[string][]string `yaml:"overlays,omitempty" since:"13"`
 	// Kernel, Initrd and Append boot a kernel without a boot loader.
 	Kernel string `yaml:"kernel,omitempty"`
 	Initrd string `yaml:"initrd,omitempty"`
@@ -130,7 +113,7 @@ type Settings struct {
 }
 
 // DefaultStopTime is the StopTimeout if the settings have none.
-const DefaultStopTime = time.Minute
+const DefaultStopTime = vmsetting.DefaultStopTimeout
 
 // WindowsStopTime is the StopTimeout of a new Windows VM. Windows installs updates while it shuts down.
 const WindowsStopTime = 30 * time.Minute
@@ -220,7 +203,7 @@ func parseIn(folder string, text []byte) (Settings, error) {
 		return Settings{}, err
 	}
 	s.Name = filepath.Base(folder)
-	return s, s.Validate()
+	return s.withRunState(runState{}), s.Validate()
 }
 
 // edit changes the settings in folder durably. Everything that change does not touch stays as it
@@ -275,9 +258,8 @@ func parse(text []byte) (Settings, error) {
 		return Settings{}, fmt.Errorf("vm: cannot parse the settings: %w", err)
 	}
 	s.UUID = strings.ToLower(s.UUID) // the notation that other programs use
-	for _, value := range []*string{&s.OS, &s.Firmware, &s.Clock, &s.Boot, &s.OnShutdown, &s.Freeze, &s.GenerationID} {
-		*value = normalizeValue(*value)
-	}
+	s.GenerationID = normalizeValue(s.GenerationID)
+	vmsetting.Respell(&s, normalizeValue)
 	for i, d := range s.Disks {
 		s.Disks[i].Format, s.Disks[i].Bus = strings.ToLower(d.Format), normalizeValue(d.Bus)
 	}

@@ -6,20 +6,15 @@ import (
 	"net"
 	"regexp"
 	"strings"
-	"time"
 
+	"quorate/internal/vmsetting"
 	"quorate/resources"
 )
 
 // Limits of a VM.
 const (
-	minMemoryMiB = 16
-	maxMemoryMiB = 4 << 20 // 4 TiB
-	maxCPUs      = 255
-	maxDisks     = 16
-	maxNetworks  = 8
-	minStopTime  = time.Second
-	maxStopTime  = 24 * time.Hour
+	maxDisks    = 16
+	maxNetworks = 8
 )
 
 var (
@@ -52,17 +47,11 @@ func (s Settings) Validate() error {
 	if !typeShape.MatchString(s.MachineType) {
 		fault("machine_type %q is not a machine type of QEMU, such as %s", s.MachineType, DefaultMachineType)
 	}
-	if s.MemoryMiB < minMemoryMiB || s.MemoryMiB > maxMemoryMiB {
-		fault("memory_mib %d must be between %d and %d", s.MemoryMiB, minMemoryMiB, maxMemoryMiB)
-	}
-	if s.CPUs < 1 || s.CPUs > maxCPUs {
-		fault("cpus %d must be between 1 and %d", s.CPUs, maxCPUs)
+	for setting, value := range vmsetting.In(s) {
+		faults = append(faults, setting.Check(value))
 	}
 	if !modelShape.MatchString(s.CPUModel) {
 		fault("cpu_model %q is not a CPU model, such as %s", s.CPUModel, DefaultCPUModel)
-	}
-	if t := s.StopTimeout; t != 0 && (t < minStopTime || t > maxStopTime) {
-		fault("stop_timeout %v must be between %v and %v", t, minStopTime, maxStopTime)
 	}
 	if s.Kernel == "" && s.Initrd+s.Append != "" {
 		fault("initrd and append need a kernel")

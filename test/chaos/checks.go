@@ -249,7 +249,7 @@ func (r *run) checkFiles(ctx context.Context) error {
 	files = slices.DeleteFunc(files, func(file string) bool { return path.Base(file) == ".trash" })
 	if len(r.faults) > 0 {
 		files = slices.DeleteFunc(files, crashRemains.MatchString)
-		// No step spans two volumes, so a crash may leave disks on another volume without their VM (docs/machines.md).
+		// No step spans two volumes, so a crash may leave disks on another volume without their VM (docs/vm-disks.md).
 		files = slices.DeleteFunc(files, func(file string) bool { return strings.Contains(file, "@") && !slices.Contains(required, file) })
 	}
 	for _, file := range required {

@@ -10,11 +10,11 @@ package changes
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"quorate/internal/choice"
+	"quorate/internal/vmsetting"
 	"quorate/resources/vm"
 )
 
@@ -57,39 +57,63 @@ type Set struct {
 	MaxMemoryMiB *int64
 	MaxCPUs      *int
 	Hardware     Hardware
+	// requested is a pointer, so that a Set stays comparable.
+	requested *vmsetting.Values
 }
 
-func (c Set) apply(s, running *vm.Settings) (err error) {
-	if err := c.Hardware.apply(s, running); err != nil {
+// SetOf returns the change to these values. It covers every setting, so Set needs no field for a new one.
+func SetOf(values vmsetting.Values) Set {
+	c := Set{requested: &values}
+	// A running VM grows by these two, and its node must have the capacity.
+	if mib, given := values["memory_mib"].(int64); given {
+		c.MemoryMiB = &mib
+	}
+	if cpus, given := values["cpus"].(int64); given {
+		c.CPUs = new(int(cpus))
+	}
+	return c
+}
+
+// values returns the settings that the change names. Its fields take precedence over the values of SetOf.
+func (c Set) values() vmsetting.Values {
+	v := vmsetting.Values{}
+	if c.requested != nil {
+		maps.Copy(v, *c.requested)
+	}
+	vmsetting.Put(v, "memory_mib", c.MemoryMiB)
+	vmsetting.Put(v, "cpus", c.CPUs)
+	vmsetting.Put(v, "max_memory_mib", c.MaxMemoryMiB)
+	vmsetting.Put(v, "max_cpus", c.MaxCPUs)
+	vmsetting.Put(v, "sockets", c.Sockets)
+	vmsetting.Put(v, "cpu_model", c.CPUModel)
+	vmsetting.Put(v, "boot", c.Boot)
+	vmsetting.Put(v, "on_shutdown", c.OnShutdown)
+	vmsetting.Put(v, "description", c.Description)
+	vmsetting.Put(v, "tags", c.Tags)
+	vmsetting.Put(v, "stop_timeout", c.StopTimeout)
+	vmsetting.Put(v, "firmware", c.Hardware.Firmware)
+	vmsetting.Put(v, "clock", c.Hardware.Clock)
+	vmsetting.Put(v, "machine_type", c.Hardware.MachineType)
+	vmsetting.Put(v, "freeze", c.Hardware.Freeze)
+	vmsetting.Put(v, "freeze_every", c.Hardware.FreezeEvery)
+	vmsetting.Put(v, "secure_boot", c.Hardware.SecureBoot)
+	vmsetting.Put(v, "tpm", c.Hardware.TPM)
+	return v
+}
+
+func (c Set) apply(s, running *vm.Settings) error {
+	was := *s
+	values := c.values()
+	if err := values.StoreIn(s); err != nil {
 		return err
 	}
-	set(&s.MemoryMiB, c.MemoryMiB)
-	set(&s.CPUs, c.CPUs)
-	set(&s.MaxMemoryMiB, c.MaxMemoryMiB)
-	set(&s.MaxCPUs, c.MaxCPUs)
-	set(&s.Sockets, c.Sockets)
-	set(&s.CPUModel, c.CPUModel)
-	set(&s.Description, c.Description)
-	set(&s.StopTimeout, c.StopTimeout)
-	if c.Boot != nil {
-		if s.Boot, err = choice.Of(*c.Boot, vm.BootOrders); err != nil {
-			return fmt.Errorf("boot %w", err)
-		}
+	if err := c.Hardware.complete(s, values); err != nil {
+		return err
 	}
-	if c.OnShutdown != nil {
-		if s.OnShutdown, err = choice.Of(*c.OnShutdown, vm.ShutdownActs); err != nil {
-			return fmt.Errorf("on_shutdown %w", err)
-		}
+	if running == nil {
+		return nil
 	}
-	if c.Tags != nil {
-		s.Tags = nil
-		for _, tag := range *c.Tags {
-			if tag = strings.TrimSpace(tag); tag != "" && !slices.Contains(s.Tags, tag) {
-				s.Tags = append(s.Tags, tag)
-			}
-		}
-	}
-	return nil
+	return c.Hardware.checkWhileRunning(was, *s)
 }
 
 func set[T any](field *T, value *T) {

@@ -3,9 +3,9 @@ package changes
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"strings"
 
+	"quorate/internal/vmsetting"
 	"quorate/resources/vm"
 )
 
@@ -17,35 +17,16 @@ type Difference struct {
 	Now, Next string
 }
 
-// notCompared lists the settings that Differences does not compare directly: those that apply without a
-// restart, those that only a running VM has, and the device lists.
-var notCompared = map[string]bool{
-	"name": true, "os": true, "stop_timeout": true, "on_shutdown": true, "description": true, "tags": true,
-	"dimms": true, "added_cpus": true,
-	"cpu_from": true, "guest_agent": true, "cd_drive": true, "vhost": true, "overlays": true, "disks": true, "networks": true,
-	"scsi_drive": true, "fixed_address_bits": true, "io_ports": true, "revision": true, "freeze": true, "freeze_every": true,
-}
-
-// defaults are the default values of empty settings.
-var defaults = map[string]string{"firmware": vm.BIOS, "clock": vm.Clocks[0]}
-
 // Differences returns the changes that a VM running with these settings gets when it starts with the next
 // settings.
 func Differences(s, next vm.Settings) []Difference {
-	var out []Difference
-	add := func(setting, was, is string) {
-		if was != is {
-			out = append(out, Difference{setting, was, is})
-		}
-	}
 	if s.CPUFrom != "" && next.CPUModel == vm.ClusterCPU || strings.HasPrefix(s.CPUModel, next.CPUModel+",") {
 		next.CPUModel = s.CPUModel // the cluster and the node have filled in these values
 	}
-	was, is := reflect.ValueOf(s), reflect.ValueOf(next)
-	for i := range was.NumField() {
-		key, _, _ := strings.Cut(was.Type().Field(i).Tag.Get("yaml"), ",")
-		if !notCompared[key] {
-			add(key, valueText(key, was.Field(i)), valueText(key, is.Field(i)))
+	out := settingDifferences(s, next)
+	add := func(setting, was, is string) {
+		if was != is {
+			out = append(out, Difference{setting, was, is})
 		}
 	}
 	devices := func(kind string, was, is map[string]string, order []string) {
@@ -63,14 +44,16 @@ func Differences(s, next vm.Settings) []Difference {
 	return out
 }
 
-func valueText(key string, v reflect.Value) string {
-	if v.IsZero() {
-		return defaults[key]
+// settingDifferences compares the settings that a running VM does not get at once, apart from its devices.
+func settingDifferences(s, next vm.Settings) (out []Difference) {
+	nextValues := vmsetting.Of(next)
+	for setting, value := range vmsetting.In(s) {
+		d := Difference{setting.Key, setting.Describe(value), setting.Describe(nextValues[setting.Key])}
+		if setting.Applies.CanWait() && d.Now != d.Next {
+			out = append(out, d)
+		}
 	}
-	if strings.HasSuffix(key, "memory_mib") {
-		return fmt.Sprintf("%d MiB", v.Int())
-	}
-	return fmt.Sprint(v)
+	return out
 }
 
 // diskTexts describes the disks of several settings by their paths.

@@ -1,13 +1,12 @@
 package changes
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
 	"time"
 
-	"quorate/internal/choice"
 	"quorate/internal/shell"
+	"quorate/internal/vmsetting"
 	"quorate/resources/vm"
 )
 
@@ -25,30 +24,19 @@ type Hardware struct {
 	UpdateCertificates bool
 }
 
-func (c Hardware) apply(s, running *vm.Settings) (err error) {
-	was := *s
-	set(&s.MachineType, c.MachineType)
-	set(&s.SecureBoot, c.SecureBoot)
-	set(&s.TPM, c.TPM)
-	set(&s.FreezeEvery, c.FreezeEvery)
+// complete adds to the changed settings what follows from the values of the change, and the devices that it asks for.
+func (c Hardware) complete(s *vm.Settings, values vmsetting.Values) (err error) {
 	if c.UpgradeDevices {
 		*s = s.WithNewDevices()
 	}
 	if c.Serials {
 		*s = s.WithSerials()
 	}
-	if err := cmp.Or(setWord(&s.Clock, "clock", c.Clock, vm.Clocks), setWord(&s.Freeze, "freeze", c.Freeze, vm.FreezeModes)); err != nil {
-		return err
-	}
-	if c.Firmware != nil {
-		name, err := choice.Of(*c.Firmware, vm.Firmwares)
-		if err != nil {
-			return fmt.Errorf("firmware %w", err)
-		}
-		if name == vm.BIOS && c.SecureBoot == nil {
+	if values["firmware"] != nil {
+		if s.Firmware != vm.UEFI && values["secure_boot"] == nil {
 			s.SecureBoot = false
 		}
-		if *s, err = s.WithFirmware(name); err != nil {
+		if *s, err = s.WithFirmware(s.Firmware); err != nil {
 			return err
 		}
 	}
@@ -58,24 +46,21 @@ func (c Hardware) apply(s, running *vm.Settings) (err error) {
 	case c.UpdateCertificates && !s.SecureBoot:
 		return fmt.Errorf("it has no Secure Boot, and so no certificates: switch it on with `clusterctl vm set %s --secure-boot`",
 			shell.Quote(s.Name))
-	case running != nil && (c.changesVariables(was, *s) || was.TPM != s.TPM):
-		return fmt.Errorf("its firmware, Secure Boot, certificates and TPM can be changed only while it is off: "+
-			"stop it first with `clusterctl vm stop %s`", shell.Quote(s.Name))
 	}
 	return nil
 }
 
-// setWord sets a field to one of several words. The first word is the default, which is stored as an empty value.
-func setWord(field *string, key string, value *string, words []string) error {
-	if value == nil {
-		return nil
+// checkWhileRunning refuses what can be changed only while the VM is off.
+func (c Hardware) checkWhileRunning(was, next vm.Settings) error {
+	if c.changesVariables(was, next) || was.TPM != next.TPM {
+		return fmt.Errorf("its firmware, Secure Boot, certificates and TPM can be changed only while it is off: "+
+			"stop it first with `clusterctl vm stop %s`", shell.Quote(next.Name))
 	}
-	word, err := choice.Of(*value, words)
-	if err != nil {
-		return fmt.Errorf("%s %w", key, err)
-	}
-	if *field = word; word == words[0] {
-		*field = ""
+	for _, d := range settingDifferences(was, next) {
+		if setting, _ := vmsetting.ByKey(d.Setting); setting.Applies == vmsetting.WhileOff {
+			return fmt.Errorf("%s can be changed only while it is off: stop it first with `clusterctl vm stop %s`",
+				d.Setting, shell.Quote(next.Name))
+		}
 	}
 	return nil
 }
