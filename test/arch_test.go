@@ -175,9 +175,33 @@ var layers = []string{
 	"cluster/seed", "cluster/api", "cluster/node",
 }
 
+// layerOf returns the path of a package in the module. The console's internal packages belong to its layer.
+func layerOf(importPath string) string {
+	rel := strings.TrimPrefix(importPath, module)
+	if strings.HasPrefix(rel, "cluster/console/internal/") {
+		return "cluster/console"
+	}
+	return rel
+}
+
+// TestConsoleToolkitKnowsNoPage checks the direction of imports within the console.
+func TestConsoleToolkitKnowsNoPage(t *testing.T) {
+	const pages = module + "cluster/console/internal/pages/"
+	for _, p := range packages(t) {
+		if !strings.HasPrefix(p.ImportPath, module+"cluster/console/") || strings.HasPrefix(p.ImportPath, pages) {
+			continue
+		}
+		for _, imp := range p.Imports {
+			if strings.HasPrefix(imp, pages) {
+				t.Errorf("%s imports %s; only the console and other pages may", p.ImportPath, imp)
+			}
+		}
+	}
+}
+
 func TestClusterdLayersAreInOrder(t *testing.T) {
 	for _, p := range packages(t) {
-		rel := strings.TrimPrefix(p.ImportPath, module)
+		rel := layerOf(p.ImportPath)
 		at := slices.Index(layers, rel)
 		for _, imp := range p.Imports {
 			below := slices.Index(layers, strings.TrimPrefix(imp, module))
@@ -211,7 +235,8 @@ func TestAdaptersKnowNoOtherAdapter(t *testing.T) {
 	for _, p := range packages(t) {
 		rel := strings.TrimPrefix(p.ImportPath, module)
 		top, _, below := strings.Cut(rel, "/")
-		if !below || rel == "cluster/keeper" || slices.Contains(layers, rel) || top == "cmd" || top == "test" || top == "internal" ||
+		if !below || rel == "cluster/keeper" || slices.Contains(layers, layerOf(p.ImportPath)) || top == "cmd" || top == "test" ||
+			top == "internal" ||
 			pure[rel] != nil {
 			continue
 		}

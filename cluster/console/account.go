@@ -5,7 +5,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -13,6 +12,9 @@ import (
 
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/pages/users"
+	"quorate/cluster/console/internal/ui"
 )
 
 type accountView struct {
@@ -34,102 +36,77 @@ type accountView struct {
 const sessionListTime = 3 * time.Second
 
 // ownSessions returns nil if there is no quorum.
-func ownSessions(a viewRequest) []*apipb.SessionInfo {
-	if a.Status.Stale || a.User.display {
+func ownSessions(a ui.Request) []*apipb.SessionInfo {
+	if a.Status.Stale || a.User.Display {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(a.ctx, sessionListTime)
+	ctx, cancel := context.WithTimeout(a.Ctx, sessionListTime)
 	defer cancel()
-	res, err := a.console.accountClient(a.User).SessionList(ctx, connect.NewRequest(&apipb.SessionListRequest{}))
+	res, err := a.Server.AccountClient(a.User).SessionList(ctx, connect.NewRequest(&apipb.SessionListRequest{}))
 	if err != nil {
-		a.console.Log.Warn("cannot list the sessions of a user", zap.String("user", a.User.name), zap.Error(err))
+		a.Server.Log.Warn("cannot list the sessions of a user", zap.String("user", a.User.Name), zap.Error(err))
 		return nil
 	}
 	return res.Msg.Sessions
 }
 
 // endOwnSession ends one session or access file of the user.
-func (c *Console) endOwnSession(w http.ResponseWriter, r *http.Request, u user) {
-	ctx, cancel := context.WithTimeout(r.Context(), viewTime)
+func (c *Console) endOwnSession(w http.ResponseWriter, r *http.Request, u ui.User) {
+	ctx, cancel := context.WithTimeout(r.Context(), ui.ViewTime)
 	defer cancel()
 	request := &apipb.SessionEndRequest{Ids: []string{r.PostFormValue("id")}}
-	if _, err := c.accountClient(u).SessionEnd(ctx, connect.NewRequest(request)); err != nil {
-		c.renderError(w, page{Lang: langOf(r), Node: c.Node, User: u, Still: true}, err)
+	if _, err := c.server.AccountClient(u).SessionEnd(ctx, connect.NewRequest(request)); err != nil {
+		c.server.RenderError(w, ui.Page{Lang: i18n.LanguageOf(r), Node: c.Node, User: u, Still: true}, err)
 		return
 	}
-	lang := langOf(r)
-	setResultCookie(w, translated(lang, "That session or access file no longer works."))
+	lang := i18n.LanguageOf(r)
+	ui.SetResultCookie(w, i18n.Translate(lang, "That session or access file no longer works."))
 	http.Redirect(w, r, "/account", http.StatusSeeOther)
 }
 
-// account renders the page that shows the signed-in user and lets the user end sessions.
-func account(a viewRequest) error {
+// accountPage renders the page that shows the signed-in user and lets the user end sessions.
+func (c *Console) accountPage(a ui.Request) error {
 	a.Still = true
-	v := &accountView{Display: a.User.display, Current: a.User.session, Sessions: ownSessions(a)}
-	if a.console.sessions != nil && !a.User.certified && !v.Display {
-		v.IdleMinutes = int64(a.console.sessions.IdleTimeout().Minutes())
+	v := &accountView{Display: a.User.Display, Current: a.User.Session, Sessions: ownSessions(a)}
+	if c.sessions != nil && !a.User.Certified && !v.Display {
+		v.IdleMinutes = int64(c.sessions.IdleTimeout().Minutes())
 	}
 	if a.ReadsCluster() {
-		v.Grants = append(v.Grants, &apipb.GrantInfo{Role: a.User.role.Word()})
+		v.Grants = append(v.Grants, &apipb.GrantInfo{Role: a.User.Role.Word()})
 	}
-	for _, g := range a.User.grants.All() {
+	for _, g := range a.User.Grants.All() {
 		v.Grants = append(v.Grants, &apipb.GrantInfo{Role: g.Role.Word(), Tag: g.Tag})
 	}
-	if !a.User.certified {
-		v.EndsMs = a.User.ends.UnixMilli()
+	if !a.User.Certified {
+		v.EndsMs = a.User.Ends.UnixMilli()
 	}
-	a.Health = health{Sign: "well", Title: a.T("You are signed in as %s.", a.User.name)}
+	a.Health = ui.Health{Sign: "well", Title: a.T("You are signed in as %s.", a.User.Name)}
 	a.View = v
-	own, err := a.console.accountClient(a.User).OwnAccount(a.ctx, connect.NewRequest(&apipb.OwnAccountRequest{}))
+	own, err := a.Server.AccountClient(a.User).OwnAccount(a.Ctx, connect.NewRequest(&apipb.OwnAccountRequest{}))
 	if err != nil {
 		return err
 	}
 	v.Account, v.Fingerprint = own.Msg.Account, own.Msg.Fingerprint
 	v.HasPassword = hasPassword(own.Msg)
 	if a.Administers() {
-		v.Users, err = usersWithSessions(a)
+		v.Users, err = users.UsersWithSessions(a)
 	}
 	return err
 }
 
-// usersWithSessions returns the names of all users who may have a session.
-func usersWithSessions(a viewRequest) (users []string, err error) {
-	if !a.Status.Stale {
-		certified, err := certifiedUsers(a)
-		if err != nil {
-			return nil, err
-		}
-		accounts, err := listAccounts(a)
-		if err != nil {
-			return nil, err
-		}
-		for _, u := range certified {
-			users = append(users, u.Name)
-		}
-		for _, u := range accounts {
-			users = append(users, u.Name)
-		}
-	}
-	slices.Sort(users)
-	for _, n := range a.Status.Nodes {
-		users = append(users, "root@"+n.Name)
-	}
-	return users, nil
-}
-
 // endSessions ends all sessions of a user on all nodes. Administrators may end other users' sessions.
-func (c *Console) endSessions(w http.ResponseWriter, r *http.Request, u user) {
-	whose := cmp.Or(r.PostFormValue("user"), u.name)
-	if whose != u.name && u.role != access.Administrator {
-		c.renderError(w, page{Lang: langOf(r), Node: c.Node, User: u, Still: true}, errRole)
+func (c *Console) endSessions(w http.ResponseWriter, r *http.Request, u ui.User) {
+	whose := cmp.Or(r.PostFormValue("user"), u.Name)
+	if whose != u.Name && u.Role != access.Administrator {
+		c.server.RenderError(w, ui.Page{Lang: i18n.LanguageOf(r), Node: c.Node, User: u, Still: true}, ui.ErrRole)
 		return
 	}
 	latest := c.startingNow(session{User: whose})
 	until := time.Unix(latest.Ends+1, 0) // one extra second covers a session that was created right after a sign-out
 	c.endEverywhere(r.Context(), allOf(whose), until)
-	c.Log.Info("the sessions of a user were ended", zap.String("user", whose), zap.String("by", u.name))
-	if whose != u.name {
-		setResultCookie(w, translated(langOf(r), "All sessions of %s were ended.", whose))
+	c.Log.Info("the sessions of a user were ended", zap.String("user", whose), zap.String("by", u.Name))
+	if whose != u.Name {
+		ui.SetResultCookie(w, i18n.Translate(i18n.LanguageOf(r), "All sessions of %s were ended.", whose))
 	}
 	http.Redirect(w, r, "/account", http.StatusSeeOther)
 }
@@ -141,7 +118,7 @@ const languageTime = 365 * 24 * 60 * 60
 // browser's language.
 func chooseLanguage(w http.ResponseWriter, r *http.Request) {
 	http.SetCookie(w, &http.Cookie{
-		Name: langCookie, Value: url.QueryEscape(r.PostFormValue("language")), Path: "/", Secure: true, HttpOnly: true,
+		Name: i18n.LangCookie, Value: url.QueryEscape(r.PostFormValue("language")), Path: "/", Secure: true, HttpOnly: true,
 		SameSite: http.SameSiteStrictMode, MaxAge: languageTime,
 	})
 	http.Redirect(w, r, "/account", http.StatusSeeOther)

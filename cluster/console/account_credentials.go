@@ -7,13 +7,15 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"connectrpc.com/connect"
 	"github.com/boombuler/barcode/qr"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/pages/users"
+	"quorate/cluster/console/internal/ui"
 	"quorate/cluster/internal/signin/credential"
 )
 
@@ -69,20 +71,20 @@ func qrOf(text string) (qrPicture, error) {
 
 // credentialForm begins a page for a local user, and optionally for one of an LDAP directory. It returns nil if it has responded
 // with an error.
-func (c *Console) credentialForm(w http.ResponseWriter, r *http.Request, u user, alsoLDAP bool) (*page, *credentialView) {
-	ctx, cancel := context.WithTimeout(r.Context(), viewTime)
+func (c *Console) credentialForm(w http.ResponseWriter, r *http.Request, u ui.User, alsoLDAP bool) (*ui.Page, *credentialView) {
+	ctx, cancel := context.WithTimeout(r.Context(), ui.ViewTime)
 	defer cancel()
-	p := &page{Lang: langOf(r), Node: c.Node, User: u, Path: r.URL.Path, Still: true}
+	p := &ui.Page{Lang: i18n.LanguageOf(r), Node: c.Node, User: u, Path: r.URL.Path, Still: true}
 	var own *connect.Response[apipb.OwnAccountResponse]
-	_, err := c.newViewRequest(ctx, p, nil)
+	_, err := c.server.NewViewRequest(ctx, p, nil)
 	if err == nil {
-		own, err = c.accountClient(u).OwnAccount(ctx, connect.NewRequest(&apipb.OwnAccountRequest{}))
+		own, err = c.server.AccountClient(u).OwnAccount(ctx, connect.NewRequest(&apipb.OwnAccountRequest{}))
 	}
-	if err == nil && !isLocal(own.Msg.Account) && (!alsoLDAP || !hasPassword(own.Msg)) {
-		err = fault("this page is for local users: you have no password in this cluster")
+	if err == nil && !users.IsLocal(own.Msg.Account) && (!alsoLDAP || !hasPassword(own.Msg)) {
+		err = i18n.Fault("this page is for local users: you have no password in this cluster")
 	}
 	if err != nil {
-		c.renderError(w, *p, err)
+		c.server.RenderError(w, *p, err)
 		return nil, nil
 	}
 	v := &credentialView{MinLength: credential.MinPasswordLength, Enrolled: own.Msg.Account.SecondFactor}
@@ -95,8 +97,6 @@ func hasPassword(own *apipb.OwnAccountResponse) bool {
 	return own.Account != nil && own.Fingerprint != ""
 }
 
-func isLocal(a *apipb.AccountInfo) bool { return a != nil && a.Directory == "" }
-
 // keepSession keeps this browser signed in after a change that has ended all sessions of the user.
 func (c *Console) keepSession(w http.ResponseWriter, r *http.Request) {
 	if s, _, valid := c.sessionOf(r); valid && len(s.Certificate) == cluster.StampSize {
@@ -105,18 +105,7 @@ func (c *Console) keepSession(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// checkNewPassword checks the two fields of a new password.
-func checkNewPassword(password, again string) error {
-	if password != again {
-		return fault("the two new passwords differ: type them again")
-	}
-	if utf8.RuneCountInString(password) < credential.MinPasswordLength {
-		return fault("the new password is too short: use at least %d characters", credential.MinPasswordLength)
-	}
-	return nil
-}
-
-func (c *Console) passwordPage(w http.ResponseWriter, r *http.Request, u user) {
+func (c *Console) passwordPage(w http.ResponseWriter, r *http.Request, u ui.User) {
 	p, v := c.credentialForm(w, r, u, false)
 	if p == nil {
 		return
@@ -124,22 +113,22 @@ func (c *Console) passwordPage(w http.ResponseWriter, r *http.Request, u user) {
 	p.Health.Title = p.T("Change your password")
 	if r.Method == http.MethodPost {
 		request := &apipb.OwnPasswordSetRequest{Password: r.PostFormValue("password"), NewPassword: r.PostFormValue("new_password")}
-		err := checkNewPassword(request.NewPassword, r.PostFormValue("again"))
+		err := users.CheckNewPassword(request.NewPassword, r.PostFormValue("again"))
 		if err == nil {
-			_, err = c.accountClient(u).OwnPasswordSet(r.Context(), connect.NewRequest(request))
+			_, err = c.server.AccountClient(u).OwnPasswordSet(r.Context(), connect.NewRequest(request))
 		}
 		if err == nil {
 			c.keepSession(w, r)
-			setResultCookie(w, p.T("Your password was changed. Your other sessions and your access files have ended."))
+			ui.SetResultCookie(w, p.T("Your password was changed. Your other sessions and your access files have ended."))
 			http.Redirect(w, r, "/account", http.StatusSeeOther)
 			return
 		}
-		v.Fault = sentence(plain(p.Lang, translatable(err)))
+		v.Fault = i18n.Sentence(i18n.ErrorText(p.Lang, translatable(err)))
 	}
-	c.render(w, "password.html", *p)
+	c.server.Render(w, "password.html", *p)
 }
 
-func (c *Console) secondFactorPage(w http.ResponseWriter, r *http.Request, u user) {
+func (c *Console) secondFactorPage(w http.ResponseWriter, r *http.Request, u ui.User) {
 	p, v := c.credentialForm(w, r, u, true)
 	if p == nil {
 		return
@@ -154,21 +143,21 @@ func (c *Console) secondFactorPage(w http.ResponseWriter, r *http.Request, u use
 			v.Key = credential.NewKey()
 		}
 		var err error
-		if v.QR, err = qrOf(credential.KeyURL(v.Key, p.Status.Cluster.Name, u.name)); err != nil {
-			c.renderError(w, *p, err)
+		if v.QR, err = qrOf(credential.KeyURL(v.Key, p.Status.Cluster.Name, u.Name)); err != nil {
+			c.server.RenderError(w, *p, err)
 			return
 		}
 	}
 	if r.Method == http.MethodPost {
-		res, err := c.accountClient(u).OwnSecondFactorSet(r.Context(), connect.NewRequest(&apipb.OwnSecondFactorSetRequest{
+		res, err := c.server.AccountClient(u).OwnSecondFactorSet(r.Context(), connect.NewRequest(&apipb.OwnSecondFactorSetRequest{
 			Password: r.PostFormValue("password"), CurrentCode: r.PostFormValue("current_code"), Key: v.Key, Code: r.PostFormValue("code"),
 		}))
 		switch {
 		case err != nil:
-			v.Fault = sentence(plain(p.Lang, translatable(err)))
+			v.Fault = i18n.Sentence(i18n.ErrorText(p.Lang, translatable(err)))
 		case v.Removing:
 			c.keepSession(w, r)
-			setResultCookie(w, p.T("Your second factor was removed."))
+			ui.SetResultCookie(w, p.T("Your second factor was removed."))
 			http.Redirect(w, r, "/account", http.StatusSeeOther)
 			return
 		default:
@@ -176,5 +165,5 @@ func (c *Console) secondFactorPage(w http.ResponseWriter, r *http.Request, u use
 			p.Health.Title, v.RecoveryCodes = p.T("Save your recovery codes"), res.Msg.RecoveryCodes
 		}
 	}
-	c.render(w, "second_factor.html", *p)
+	c.server.Render(w, "second_factor.html", *p)
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"quorate/cluster/console/internal/ui"
 )
 
 // formOf returns the values of the first form on the page that contains text.
@@ -54,7 +56,7 @@ func TestNoClickIsDoneTwice(t *testing.T) {
 	}), "Do it")
 	confirmed.Set("step", "do")
 	send(t, b, s.URL+"/wizard", confirmed)
-	<-c.jobs.of(user{name: "anna"}, confirmed.Get("form")).done
+	<-c.server.Jobs.Of(ui.User{Name: "anna"}, confirmed.Get("form")).Done
 	if text := send(t, b, other.URL+"/wizard", confirmed); !strings.Contains(text, "There is a VM or group web1 already") {
 		t.Errorf("repeating a wizard on another node: want a refusal because web1 exists, got:\n%s", text)
 	}

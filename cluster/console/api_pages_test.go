@@ -6,7 +6,6 @@ import (
 	"go/token"
 	"go/types"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -63,7 +62,7 @@ var pagesOfCalls = map[string]string{
 	"UpdateShow":            "/maintenance",
 	"UpdateCancel":          "wizard update-cancel",
 	"FailoverList":          "/failovers",
-	"Status":                "/{$}",
+	"Status":                "wizard drain",
 	"QuorumSet":             "wizard quorum",
 	"DiskAdd":               "wizard disk-add",
 	"CsvEnable":             "wizard volume",
@@ -214,26 +213,23 @@ func callsOfUsers() (names []string) {
 
 // consoleCode is the console's source, as a graph of names.
 type consoleCode struct {
-	declarations map[string][]ast.Node // functions, variables, and methods with a dot in front
-	entrances    map[string]ast.Node   // by the notation of pagesOfCalls
-	texts        string                // the templates, and the code without the tables of wizards and buttons
+	declarations map[string][]declaration // functions and variables as PACKAGE.NAME, and methods as .NAME
+	entrances    map[string]declaration   // by the notation of pagesOfCalls
+	texts        string                   // the templates, and the code without the tables of wizards and buttons
+}
+
+// declaration is a piece of code with the name of its package.
+type declaration struct {
+	pkg  string
+	node ast.Node
 }
 
 func readConsoleCode(t *testing.T) consoleCode {
 	t.Helper()
-	code := consoleCode{declarations: map[string][]ast.Node{}, entrances: map[string]ast.Node{}}
-	sources, _ := filepath.Glob("*.go") // the patterns are valid
-	templates, _ := filepath.Glob("templates/*.html")
-	for _, path := range slices.Concat(sources, templates) {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "russian") {
-			continue
-		}
-		if !strings.HasPrefix(path, "section_") {
-			code.texts += string(text)
+	code := consoleCode{declarations: map[string][]declaration{}, entrances: map[string]declaration{}}
+	for path, text := range consoleSources(t) {
+		if filepath.Base(path) != "section.go" {
+			code.texts += text
 		}
 		if filepath.Ext(path) == ".go" {
 			file, err := parser.ParseFile(token.NewFileSet(), path, text, parser.SkipObjectResolution)
@@ -250,15 +246,15 @@ func (c consoleCode) addDeclarations(file *ast.File) {
 	for _, d := range file.Decls {
 		switch d := d.(type) {
 		case *ast.FuncDecl:
-			name := d.Name.Name
+			name := file.Name.Name + "." + d.Name.Name
 			if d.Recv != nil {
-				name = "." + name
+				name = "." + d.Name.Name
 			}
-			c.add(name, &ast.FuncLit{Type: d.Type, Body: d.Body})
+			c.add(name, declaration{file.Name.Name, &ast.FuncLit{Type: d.Type, Body: d.Body}})
 		case *ast.GenDecl:
 			for _, spec := range d.Specs {
 				if v, is := spec.(*ast.ValueSpec); is {
-					c.add(v.Names[0].Name, v)
+					c.add(file.Name.Name+"."+v.Names[0].Name, declaration{file.Name.Name, v})
 				}
 			}
 		}
@@ -266,29 +262,41 @@ func (c consoleCode) addDeclarations(file *ast.File) {
 }
 
 // add records a declaration. The tables of the sections are not part of the graph: their entries are its entrances.
-func (c consoleCode) add(name string, declaration ast.Node) {
-	for suffix, prefix := range map[string]string{"Views": "", "Wizards": "wizard ", "Acts": "button "} {
-		if !slices.Contains([]string{"cluster", "vm", "account"}, strings.TrimSuffix(name, suffix)) || !strings.HasSuffix(name, suffix) {
-			continue
-		}
-		for n := range ast.Preorder(declaration) {
-			if entry, is := n.(*ast.KeyValueExpr); is {
-				if key, err := strconv.Unquote(literalOf(entry.Key)); err == nil {
-					c.entrances[prefix+key] = entry.Value
-				}
-			}
-		}
+func (c consoleCode) add(name string, d declaration) {
+	if strings.HasSuffix(name, ".Section") || name == "ui.jobSection" || name == ".sections" {
+		c.addTables(d)
 		return
 	}
-	c.declarations[name] = append(c.declarations[name], declaration)
-	if strings.HasSuffix(name, "Routes") {
-		for n := range ast.Preorder(declaration) {
-			switch n := n.(type) {
-			case *ast.SelectorExpr:
-				c.entrances["route "+n.Sel.Name] = n
-			case *ast.RangeStmt: // over a table of routes
-				c.entrances["route "+types.ExprString(n.X)] = n.X
+	c.declarations[name] = append(c.declarations[name], d)
+	if !strings.HasSuffix(name, "Routes") {
+		return
+	}
+	for n := range ast.Preorder(d.node) {
+		switch n := n.(type) {
+		case *ast.SelectorExpr:
+			c.entrances["route "+n.Sel.Name] = declaration{d.pkg, n}
+		case *ast.Ident:
+			if _, is := c.entrances["route "+n.Name]; !is {
+				c.entrances["route "+n.Name] = declaration{d.pkg, n}
 			}
+		}
+	}
+}
+
+func (c consoleCode) addTables(section declaration) {
+	for n := range ast.Preorder(section.node) {
+		table, is := n.(*ast.KeyValueExpr)
+		if !is {
+			continue
+		}
+		prefix, is := map[string]string{"Views": "", "Wizards": "wizard ", "Acts": "button "}[types.ExprString(table.Key)]
+		if !is {
+			continue
+		}
+		for _, e := range table.Value.(*ast.CompositeLit).Elts {
+			entry := e.(*ast.KeyValueExpr)
+			key, _ := strconv.Unquote(literalOf(entry.Key))
+			c.entrances[prefix+key] = declaration{section.pkg, entry.Value}
 		}
 	}
 }
@@ -303,9 +311,9 @@ func literalOf(e ast.Expr) string {
 var serviceType = regexp.MustCompile(`(?i)service(client)?$`)
 
 // localNames returns the parameters and variables of a declaration, which hide the package's names.
-func localNames(declaration ast.Node) map[string]bool {
+func localNames(code ast.Node) map[string]bool {
 	names := map[string]bool{}
-	for n := range ast.Preorder(declaration) {
+	for n := range ast.Preorder(code) {
 		switch n := n.(type) {
 		case *ast.Field:
 			for _, name := range n.Names {
@@ -325,21 +333,21 @@ func localNames(declaration ast.Node) map[string]bool {
 }
 
 // methodsFrom returns the names of the methods that code can call, directly or through the console's functions.
-func (c consoleCode) methodsFrom(start ast.Node) map[string]bool {
+func (c consoleCode) methodsFrom(start declaration) map[string]bool {
 	called, seen := map[string]bool{}, map[string]bool{}
-	todo := []ast.Node{start}
+	todo := []declaration{start}
 	follow := func(name string) {
 		if !seen[name] {
 			seen[name], todo = true, append(todo, c.declarations[name]...)
 		}
 	}
 	for ; len(todo) > 0; todo = todo[1:] {
-		local, members := localNames(todo[0]), map[ast.Expr]bool{}
-		for n := range ast.Preorder(todo[0]) {
+		local, members := localNames(todo[0].node), map[ast.Expr]bool{}
+		for n := range ast.Preorder(todo[0].node) {
 			switch n := n.(type) {
 			case *ast.Ident:
 				if !local[n.Name] && !members[n] {
-					follow(n.Name)
+					follow(todo[0].pkg + "." + n.Name)
 				}
 			case *ast.KeyValueExpr:
 				members[n.Key] = true
@@ -350,6 +358,7 @@ func (c consoleCode) methodsFrom(start ast.Node) map[string]bool {
 			case *ast.SelectorExpr:
 				members[n.Sel] = true
 				follow("." + n.Sel.Name)
+				follow(types.ExprString(n.X) + "." + n.Sel.Name)
 				if serviceType.MatchString(types.ExprString(n.X)) { // a method expression, as in service.VmStart
 					called[n.Sel.Name] = true
 				}
@@ -361,6 +370,7 @@ func (c consoleCode) methodsFrom(start ast.Node) map[string]bool {
 
 // TestEveryCallHasAPage checks that the console has a control for everything that a role may do, or a reason why not.
 func TestEveryCallHasAPage(t *testing.T) {
+	c, _ := serve(t, &fake{})
 	code, calls := readConsoleCode(t), callsOfUsers()
 	makers := map[string][]string{} // by call
 	for _, entrance := range slices.Sorted(maps.Keys(code.entrances)) {
@@ -379,14 +389,15 @@ func TestEveryCallHasAPage(t *testing.T) {
 		case reason != "":
 		case !slices.Contains(makers[call], place):
 			t.Errorf("%s is not called by %q; these make the call: %q", call, place, makers[call])
-		case kind == "wizard" && wizards()[name].title == "", kind == "button" && acts[name].do == nil, name == "" && views[place].make == nil:
+		case kind == "wizard" && c.server.Wizards[name].Title == "", kind == "button" && c.server.Acts[name].Do == nil, name == "" &&
+			c.server.Views[place].Build == nil:
 			t.Errorf("%s: the console does not serve %q", call, place)
 		case (kind == "wizard" || kind == "button") && !strings.Contains(code.texts, `"`+name+`"`) &&
 			!strings.Contains(code.texts, `"`+name+"&") && !strings.Contains(code.texts, "do="+name):
 			t.Errorf("%s: no page leads to the %s", call, place)
 		}
 	}
-	for call := range merged(pagesOfCalls, callsWithoutPage) {
+	for _, call := range slices.AppendSeq(slices.Collect(maps.Keys(pagesOfCalls)), maps.Keys(callsWithoutPage)) {
 		if !slices.Contains(calls, call) {
 			t.Errorf("%s is listed, but is not a call that users may make", call)
 		}

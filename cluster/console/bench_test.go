@@ -1,16 +1,17 @@
 package console
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/ui"
 	chromium "quorate/test/browser"
 )
 
@@ -59,22 +60,19 @@ func BenchmarkPages(b *testing.B) {
 func contentAfterALoss(b *testing.B, path string) string {
 	f := annotatedFake(&fake{large: 62, plain: true})
 	f.change(func(s *apipb.StatusResponse) {
-		nodeNamed(s, "a30").State = "down"
+		ui.NodeNamed(s, "a30").State = "down"
 		for i, g := range s.Groups {
 			if g.Owner == "a30" {
 				g.Owner, g.State = fmt.Sprintf("a%02d", 31+i%32), "starting"
 			}
 		}
 	})
-	c, _ := serve(b, f)
-	at, err := url.Parse(path)
+	f.withCertificate = access.Caller{Role: access.Administrator, User: "anna"}
+	_, s := serve(b, f)
+	res, err := s.Client().Get(s.URL + "/live?page=" + url.QueryEscape(path))
 	if err != nil {
 		b.Fatal(err)
 	}
-	content, err := c.makeContent(user{name: "anna", role: access.Administrator}, at, "en")
-	if err != nil {
-		b.Fatal(err)
-	}
-	text, _ := json.Marshal(content)
-	return string(text)
+	defer res.Body.Close()
+	return strings.TrimSpace(strings.TrimPrefix(firstContent(b, res.Body), "data: "))
 }

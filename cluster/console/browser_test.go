@@ -13,6 +13,9 @@ import (
 
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/pages/nodes"
+	"quorate/cluster/console/internal/pages/vms"
+	"quorate/cluster/console/internal/ui"
 	"quorate/internal/testkit/skip"
 	chromium "quorate/test/browser"
 )
@@ -41,7 +44,7 @@ func TestPagesAreAccessible(t *testing.T) {
 	f.change(withSecondSite)
 	f.change(withPolicies)
 	f.change(func(s *apipb.StatusResponse) {
-		groupNamed(s, "vWS08-EX01").MigratingTo = "WS08R2-S1"
+		ui.GroupNamed(s, "vWS08-EX01").MigratingTo = "WS08R2-S1"
 		s.Volumes = append(s.Volumes, &apipb.VolumeInfo{Name: "Volume2", State: "online", Size: 1 << 40})
 		s.Nodes = append(s.Nodes, &apipb.NodeInfo{
 			Name: "WS08R2-S3", State: "drained", MemoryMib: 24 << 10, Drain: &apipb.DrainInfo{State: "drained"},
@@ -51,7 +54,7 @@ func TestPagesAreAccessible(t *testing.T) {
 	recordADay(t, c)
 	b := signedIn(t, c, s)
 	paths := []string{"/signin", "/machine?name=vWS08-EX01", "/node?name=nobody", "/event?id=3"}
-	for path := range views {
+	for path := range c.server.Views {
 		name := map[string]string{
 			"/replica": "crm", "/volume": "Volume1", "/failover": "&id=3", "/what-if": "&node=WS08R2-S1",
 			"/points": "vWS08-SQL01", "/node": "WS08R2-S1", "/group": "Files",
@@ -61,17 +64,17 @@ func TestPagesAreAccessible(t *testing.T) {
 			paths = append(paths, strings.TrimSuffix(path, "{$}")+"?name="+name)
 		}
 	}
-	for name := range wizards() {
+	for name := range c.server.Wizards {
 		paths = append(paths, "/wizard?do="+name)
 	}
 	for _, path := range paths {
 		b.Open(s.URL + path)
 		b.Accessible(axe)
 	}
-	b.Open(s.URL + vmPath("vWS08-SQL01", "checkpoints"))
+	b.Open(s.URL + tabPath("vWS08-SQL01", "checkpoints"))
 	b.Press("Revert…")
 	b.Accessible(axe)
-	b.Open(s.URL + vmPath("vWS08-DC01", "backups"))
+	b.Open(s.URL + tabPath("vWS08-DC01", "backups"))
 	b.Press("More")
 	b.Accessible(axe)
 	b.Press("Restore in place")
@@ -117,7 +120,7 @@ func TestKeyboardAndUpdates(t *testing.T) {
 	b.Keys(kb.Enter)
 	b.Sees("vm-0612 runs on a07.")
 	tabTo("Switch off…")
-	f.change(func(s *apipb.StatusResponse) { groupNamed(s, "vm-0612").State = "paused" })
+	f.change(func(s *apipb.StatusResponse) { ui.GroupNamed(s, "vm-0612").State = "paused" })
 	b.Until("hear of the change", `document.querySelector("#news").textContent === "vm-0612: paused."`)
 	b.Keys(kb.Enter) // the other buttons are gone, and this one has kept the focus
 	b.Sees("This cuts the power of vm-0612.")
@@ -164,10 +167,10 @@ func TestPictures(t *testing.T) {
 	shots("russian-", s.URL, "/", "/machine?name=vWS08-SQL01", "/storage", "/events", "/wizard?do=machine", "/machines",
 		"/node?name=WS08R2-S1", "/networks", "/account")
 	shots("russian-large-", large.URL, "/storage")
-	b.Open(s.URL + vmPath("vWS08-SQL01", "checkpoints"))
+	b.Open(s.URL + tabPath("vWS08-SQL01", "checkpoints"))
 	b.Press("Вернуться…")
 	b.Shots("russian-go-back")
-	b.Open(s.URL + vmPath("vWS08-DC01", "backups"))
+	b.Open(s.URL + tabPath("vWS08-DC01", "backups"))
 	b.Shots("russian-points")
 	b.Press("Восстановить на месте")
 	b.Shots("russian-restore")
@@ -219,12 +222,13 @@ func TestPicturesOfTrouble(t *testing.T) {
 
 // recordADay fills a console with one day of metrics.
 func recordADay(t *testing.T, c *Console) {
-	recordADayOfVM(c, "vWS08-SQL01")
-	now := time.Now()
-	for i := range 24 * 60 {
-		info, _ := (&fake{}).BalanceShow(t.Context(), nil)
-		use := info.Msg.Nodes[0].Load
-		use.Used.CpuMilli += int64(i % 700 * 10)
-		c.records.add(now.Add(time.Duration(i-24*60)*time.Minute), info.Msg)
+	f, now := c.Cluster.(*fake), time.Now()
+	for ago := 24 * 60; ago >= 0; ago-- {
+		if now.Unix()/60%10 != int64(ago%10) && ago > 60 { // the chart of the day has a sample every ten minutes
+			continue
+		}
+		f.minute.Store(int64(ago))
+		vms.Section.Sample(t.Context(), c.server, now.Add(-time.Duration(ago)*time.Minute))
+		nodes.Section.Sample(t.Context(), c.server, now.Add(-time.Duration(ago)*time.Minute))
 	}
 }

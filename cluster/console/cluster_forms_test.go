@@ -11,6 +11,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster/console/internal/ui"
 )
 
 // formCase is one use of a wizard: the user opens its link, changes some fields, and confirms.
@@ -42,16 +44,18 @@ var protectionForms = []formCase{
 	{"backup-run&name=vWS08-DC01", "", "backup run vWS08-DC01 --target nas", `BackupRun machines: "vWS08-DC01" target: "nas"`},
 	{"backups-cancel", "", "backup cancel --all", `BackupCancel all: true`},
 	{
-		"verify&name=vWS08-DC01&point=p1&target=nas", "boot=yes&key=AGE-HUSH-KEY-1", "backup verify vWS08-DC01@p1 --target nas --boot --key-file",
+		"verify&name=vWS08-DC01&point=p1&target=nas", "boot=yes&key=AGE-HUSH-KEY-1",
+		"backup verify vWS08-DC01@p1 --target nas --key-file FILE --boot",
 		`BackupVerify point {machine: "vWS08-DC01" point: "p1" target: "nas"} boot: true key: "AGE-HUSH-KEY-1"`,
 	},
 	{
-		"restore-deleted&name=gone&point=p1&target=nas", "key=AGE-HUSH-KEY-1", "backup restore gone@p1 --target nas --to Volume1",
+		"restore-deleted&name=gone&point=p1&target=nas", "key=AGE-HUSH-KEY-1", "backup restore gone@p1 --target nas --key-file FILE --to Volume1",
 		`BackupRestore point {machine: "gone" point: "p1" target: "nas"} volume: "Volume1" key: "AGE-HUSH-KEY-1" ` +
 			`place {best: true if_fits: true}`,
 	},
 	{
-		"restore-deleted&name=gone&point=p1&target=nas", "key=AGE-HUSH-KEY-1&start=yes", "backup restore gone@p1 --target nas --to Volume1",
+		"restore-deleted&name=gone&point=p1&target=nas", "key=AGE-HUSH-KEY-1&start=yes",
+		"backup restore gone@p1 --target nas --key-file FILE --to Volume1",
 		`BackupRestore point {machine: "gone" point: "p1" target: "nas"} volume: "Volume1" key: "AGE-HUSH-KEY-1" start {no_wait: true} ` +
 			`place {best: true if_fits: true}`,
 	},
@@ -89,7 +93,7 @@ var protectionForms = []formCase{
 		`ReplicaFailover machine: "crm" force: true start {no_wait: true}`,
 	},
 	{
-		"schedule&schedule=databases", "verify-every=7d&verify-boot=yes", "--verify-every 7d --verify-boot=true",
+		"schedule&schedule=databases", "verify-every=7d&verify-boot=yes", "--verify-every 7d --verify-boot",
 		`BackupScheduleSet name: "databases" target: "nas" machines: "vWS08-SQL01" tags: "shop" every: "1h" keep: "24h" window: "always"
 		time_zone: "UTC" verify_every: "7d" verify_boot: true verify_expect: ""`,
 	},
@@ -282,15 +286,15 @@ func TestFormsSendWhatTheirCommandsSay(t *testing.T) {
 			}
 			form.Set("step", "do")
 			page = send(t, b, s.URL+"/wizard", form)
-			j := c.jobs.of(user{name: "anna"}, form.Get("form"))
+			j := c.server.Jobs.Of(ui.User{Name: "anna"}, form.Get("form"))
 			if j == nil {
 				t.Fatalf("the confirmation started no job:\n%s", page)
 			}
-			<-j.done
+			<-j.Done
 			call, text, _ := strings.Cut(test.request, " ")
 			got := f.lastRequest(call)
-			if got == nil || j.failure() != nil {
-				t.Fatalf("request to %s = %v, error = %v; want a request and no error", call, got, j.failure())
+			if got == nil || j.Failure() != nil {
+				t.Fatalf("request to %s = %v, error = %v; want a request and no error", call, got, j.Failure())
 			}
 			want := got.ProtoReflect().New().Interface()
 			if err := prototext.Unmarshal([]byte(text), want); err != nil || !proto.Equal(got, want) {
@@ -338,7 +342,7 @@ func TestFormsRefuseBadInput(t *testing.T) {
 		_, page := fillIn(t, b, s.URL, test[0], test[1], "do")
 		hasAll(t, page, test[2])
 	}
-	if jobs := c.jobs.startedBy(user{name: "anna"}); len(jobs) > 0 {
-		t.Errorf("refused forms started the job %q", jobs[0].title)
+	if jobs := c.server.Jobs.StartedBy(ui.User{Name: "anna"}); len(jobs) > 0 {
+		t.Errorf("refused forms started the job %q", jobs[0].Title)
 	}
 }

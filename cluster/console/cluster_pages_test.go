@@ -1,10 +1,8 @@
 package console
 
 import (
-	"errors"
 	"maps"
 	"net/http"
-	"net/url"
 	"os"
 	"regexp"
 	"slices"
@@ -94,9 +92,9 @@ func TestVMWhoseDisksAreCopied(t *testing.T) {
 		reason: "give it with clusterctl backup unlock vWS08-DC01"} tasks {id: 10 operation: "attach" machine: "vWS08-FS01" state: "running"}`
 	c, s := serve(t, f)
 	anna := browser(t, c, s, "anna")
-	pageWith(t, anna, s.URL+vmPath("vWS08-DC01", ""), "Its disks are still being copied.")
-	has(t, anna, s.URL+vmPath("vWS08-DC01", ""), "Give the key again", "Shut down", "!Live migrate to", "!do=vm-migrate")
-	has(t, anna, s.URL+vmPath("vWS08-SQL01", ""), "Live migrate to", "!still being copied")
+	pageWith(t, anna, s.URL+tabPath("vWS08-DC01", ""), "Its disks are still being copied.")
+	has(t, anna, s.URL+tabPath("vWS08-DC01", ""), "Give the key again", "Shut down", "!Live migrate to", "!do=vm-migrate")
+	has(t, anna, s.URL+tabPath("vWS08-SQL01", ""), "Live migrate to", "!still being copied")
 	has(t, anna, s.URL+"/tasks", "Give the key again", "Detach", "task cancel 10", "!task cancel 9")
 }
 
@@ -132,33 +130,37 @@ var pageLink = regexp.MustCompile(`href="(/[a-z-]*)[?"]`)
 // TestPagesOfAUserByTag checks that such a user gets complete pages, no link to a page about the whole cluster, and
 // nothing from the caches that an administrator's pages have filled.
 func TestPagesOfAUserByTag(t *testing.T) {
-	c, s := serve(t, equippedFake())
+	f := equippedFake()
+	f.withCertificate = userByTag(access.Grant{Role: access.Administrator, Tag: "shop"})
+	c, s := serve(t, f)
 	anna := browser(t, c, s, "anna")
 	pageWith(t, anna, s.URL+"/points", "vWS08-OLD")
 	pageWith(t, anna, s.URL+"/", "2 tasks in progress")
-	u := user{name: "tanja", role: access.TagUser, grants: access.NewGrants(access.Grant{Role: access.Administrator, Tag: "shop"})}
+	isRefused := func(path string) bool {
+		status, _ := read(t, s.Client(), s.URL+path)
+		return status == http.StatusForbidden
+	}
+	links := map[string]string{} // with a page that has the link
 	for _, path := range []string{"/", "/tasks", "/backups", "/points", "/replicas", "/trash", "/migrations", "/events"} {
-		p, file, err := c.show(t.Context(), u, path, url.Values{}, "en")
-		if err != nil {
-			t.Fatalf("%s: %v", path, err)
+		status, text := read(t, s.Client(), s.URL+path)
+		if status != http.StatusOK || strings.Contains(text, "2 tasks in progress") {
+			t.Fatalf("%s has status %d, want 200 and none of the administrator's tasks:\n%s", path, status, text)
 		}
-		p.Tasks = c.taskBarOf(p)
-		var out strings.Builder
-		if err := c.pages.ExecuteTemplate(&out, file, p); err != nil || p.Tasks != nil {
-			t.Fatalf("%s: error = %v, tasks = %v; want neither", path, err, p.Tasks)
-		}
-		if text := out.String(); strings.Contains(text, "cannot be read") || path == "/points" && strings.Contains(text, "vWS08-OLD") {
+		if strings.Contains(text, "cannot be read") || path == "/points" && strings.Contains(text, "vWS08-OLD") {
 			t.Errorf("%s has a part that the user may not read:\n%s", path, text)
 		}
-		for _, m := range pageLink.FindAllStringSubmatch(out.String(), -1) {
-			if !p.mayOpen(m[1]) {
-				t.Errorf("%s links to %s, which the user cannot open", path, m[1])
-			}
+		for _, m := range pageLink.FindAllStringSubmatch(text, -1) {
+			links[m[1]] = path
+		}
+	}
+	for to, from := range links {
+		if isRefused(to) {
+			t.Errorf("%s links to %s, which the user cannot open", from, to)
 		}
 	}
 	for _, path := range []string{"/nodes", "/volume", "/settings", "/what-if"} {
-		if _, _, err := c.show(t.Context(), u, path, url.Values{}, "en"); !errors.Is(err, errRole) {
-			t.Errorf("%s: error = %v, want a refusal", path, err)
+		if !isRefused(path) {
+			t.Errorf("%s is shown, want a refusal", path)
 		}
 	}
 }
@@ -188,4 +190,9 @@ func TestPicturesOfTheCluster(t *testing.T) {
 	b.Press("anna")
 	b.Press("Русский")
 	shots("russian", "/backups", "/points?name=vWS08-DC01", "/replicas", "/tasks", "/placement", "/maintenance", "/")
+}
+
+// userByTag returns a user for fake.withCertificate, as whom a client without cookies is signed in.
+func userByTag(grants ...access.Grant) access.Caller {
+	return access.Caller{User: "tanja", Role: access.TagUser, Grants: access.NewGrants(grants...)}
 }

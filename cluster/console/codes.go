@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"quorate/cluster/console/internal/i18n"
 )
 
 const (
@@ -43,8 +45,8 @@ type grant struct {
 }
 
 var (
-	errTries = fault("too many wrong codes were entered: wait a minute")
-	errCode  = fault("the code is wrong, was used already, or is older than 5 minutes: run `clusterctl console login` again")
+	errTries = i18n.Fault("too many wrong codes were entered: wait a minute")
+	errCode  = i18n.Fault("the code is wrong, was used already, or is older than 5 minutes: run `clusterctl console login` again")
 )
 
 // issue makes a code of 12 letters and digits, which are 60 random bits.

@@ -14,19 +14,16 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"embed"
-	"html/template"
-	"io/fs"
 	"net/http"
 	"path/filepath"
 	"time"
 
 	"go.uber.org/zap"
-	"golang.org/x/sync/singleflight"
 
 	"quorate/cluster/access"
-	"quorate/cluster/api/apipb"
-	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
 	"quorate/cluster/internal/signin"
 )
 
@@ -64,30 +61,15 @@ type Config struct {
 // Console is the console of one node.
 type Console struct {
 	Config
-	contents contents
-	backups  backups
+	server   *ui.Server
 	codes    codes
 	ended    ended
 	sessions signin.Sessions // nil without Config.SignIn
-	jobs     jobs
-	tasks    slow[openTasks]
-	luns     slow[*apipb.SanListResponse]
-	records  records
-	rates    rates
-	speeds   speeds
-	vms      vmCache
-	pressed  singleflight.Group // button actions in progress
-	live     chan struct{}      // semaphore for live-updated pages
-	screens  chan struct{}      // semaphore for open screens and serial consoles
-	pages    *template.Template
 	// alone replaces the cluster's secret while the node is in no cluster.
 	alone []byte
 }
 
-// maxLive is how many open pages a node keeps up to date at once.
-const maxLive = 200
-
-//go:embed templates/*.html static/*
+//go:embed *.html static/*
 var files embed.FS
 
 // New makes the console of a node.
@@ -95,11 +77,12 @@ func New(c Config) (*Console, error) {
 	if c.Log == nil {
 		c.Log = zap.NewNop()
 	}
-	pages, err := template.New("").Funcs(functions).ParseFS(files, "templates/*.html")
-	console := &Console{
-		Config: c, live: make(chan struct{}, maxLive), pages: pages, alone: []byte(rand.Text()), screens: make(chan struct{}, maxScreens),
-	}
-	console.vms.chunks = make(chan struct{}, maxUploadChunks)
+	console := &Console{Config: c, alone: []byte(rand.Text())}
+	var err error
+	console.server, err = ui.NewServer(ui.Host{
+		Node: c.Node, Log: c.Log, Files: files, Services: func() http.Handler { return console.Cluster.Services() },
+		Authenticate: console.authenticate, NoteActivity: console.noteActivity,
+	}, console.sections()...)
 	if c.Dir != "" {
 		if err := console.ended.load(filepath.Join(c.Dir, endedFile)); err != nil { // this error must not prevent the node from starting
 			c.Log.Error("cannot load the ended sessions; they are valid again on this node", zap.Error(err))
@@ -116,28 +99,9 @@ func New(c Config) (*Console, error) {
 
 // Handler returns the HTTP handler of the console.
 func (c *Console) Handler() http.Handler {
-	static, err := fs.Sub(files, "static")
-	if err != nil {
-		panic(err) // the directory is embedded in the binary
-	}
-	m := http.NewServeMux()
-	m.Handle("GET /static/", http.StripPrefix("/static/", http.FileServerFS(static)))
-	c.accountRoutes(m)
-	c.vmRoutes(m)
-	m.HandleFunc("/create", c.createPage)
-	m.HandleFunc("POST /language", chooseLanguage)
-	m.HandleFunc("GET /live", c.signedIn(c.updates))
-	m.HandleFunc("POST /do", c.signedIn(c.do))
-	m.HandleFunc("/wizard", c.signedIn(c.wizardPage))
-	for path := range views {
-		m.HandleFunc("GET "+path, c.signedIn(c.page))
-	}
 	// Reject cross-site requests (Fetch Metadata, RFC 6454).
-	return withSecurityHeaders(http.NewCrossOriginProtection().Handler(limitBodies(m)))
+	return withSecurityHeaders(http.NewCrossOriginProtection().Handler(c.server.Handler()))
 }
-
-// maxForm limits the size of a request body, in bytes.
-const maxForm = 64 << 10
 
 // withSecurityHeaders adds the headers that restrict browsers to this server's content and forbid framing by
 // other sites.
@@ -153,30 +117,19 @@ func withSecurityHeaders(next http.Handler) http.Handler {
 }
 
 // errNoCluster means that the server does not belong to a cluster yet.
-var errNoCluster = fault("this server is in no cluster")
+var errNoCluster = i18n.Fault("this server is in no cluster")
 
-// user is a signed-in user.
-type user struct {
-	name      string
-	role      access.Role // for the whole cluster
-	grants    *access.Grants
-	certified bool      // signed in by a client certificate, not by a session that can be ended
-	ends      time.Time // end of the session
-	session   string    // its ID
-	display   bool      // the session is that of a wall display
-}
-
-func (u user) caller() access.Caller {
-	return access.Caller{Role: u.role, User: u.name, Grants: u.grants}
-}
-
-// client calls the API of this node as a user.
-func (c *Console) client(u user) apipbconnect.ClusterServiceClient {
-	return apipbconnect.NewClusterServiceClient(c.transportOf(u), "http://clusterd")
-}
-
-// transportOf returns an HTTP client that calls the API of this node as a user.
-func (c *Console) transportOf(u user) *http.Client {
-	who := func(*http.Request) (access.Caller, error) { return u.caller(), nil }
-	return &http.Client{Transport: local{access.Guard(c.Cluster.Services(), who)}}
+// policyOf returns the Content-Security-Policy of a page, which allows only content from this server.
+func policyOf(path string) string {
+	policy := "default-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'self'; object-src 'none'"
+	switch path {
+	case "/screen":
+		// noVNC uses data: URLs for the guest's pointer and for screen images.
+		policy += "; img-src 'self' data:"
+	case "/serial":
+		// xterm.js writes its colours and sizes into <style> elements and style attributes, and has no way to
+		// give them a nonce.
+		policy += "; style-src 'self' 'unsafe-inline'"
+	}
+	return policy
 }

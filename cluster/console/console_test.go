@@ -3,7 +3,6 @@ package console
 import (
 	"bufio"
 	"flag"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/cookiejar"
@@ -18,6 +17,7 @@ import (
 
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/ui"
 	"quorate/internal/testkit/skip"
 )
 
@@ -133,7 +133,7 @@ func TestRolePermissions(t *testing.T) {
 	c, s := serve(t, f)
 	start := func(b *http.Client, name string) string {
 		status, _ := f.Status(t.Context(), nil)
-		return send(t, b, s.URL+"/do", url.Values{"act": {"start"}, "on": {name}, "was": {ofGroup(status.Msg, name)}, "back": {"/machines"}})
+		return send(t, b, s.URL+"/do", url.Values{"act": {"start"}, "on": {name}, "was": {ui.OfGroup(status.Msg, name)}, "back": {"/machines"}})
 	}
 	oleg, rita := browser(t, c, s, "oleg"), browser(t, c, s, "rita")
 	if text := start(oleg, "web"); !strings.Contains(text, `role="status">web was told to start.`) {
@@ -202,7 +202,7 @@ func TestOpenPagesShareTheWork(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if made, most := f.statuses.Load()-before, int64(time.Since(begun)/liveInterval)+2; made > most {
+	if made, most := f.statuses.Load()-before, int64(time.Since(begun)/ui.LiveInterval)+2; made > most {
 		t.Errorf("the page was rendered %d times, want at most %d", made, most)
 	}
 	// An administrator gets another page than a reader: one with buttons.
@@ -237,7 +237,7 @@ func TestPageDoesNotGoBackAfterAButton(t *testing.T) {
 }
 
 // firstContent returns the first message of a stream that is not a heartbeat.
-func firstContent(t *testing.T, stream io.Reader) string {
+func firstContent(t testing.TB, stream io.Reader) string {
 	t.Helper()
 	for lines := bufio.NewReader(stream); ; {
 		line, err := lines.ReadString('\n')
@@ -293,7 +293,7 @@ func TestLongLists(t *testing.T) {
 
 func TestMoveHasCurveAndForecast(t *testing.T) {
 	f := &fake{plain: true}
-	f.change(func(s *apipb.StatusResponse) { groupNamed(s, "Files").MigratingTo = "WS08R2-S2" })
+	f.change(func(s *apipb.StatusResponse) { ui.GroupNamed(s, "Files").MigratingTo = "WS08R2-S2" })
 	c, s := serve(t, f)
 	b := browser(t, c, s, "anna")
 	has(t, b, s.URL+"/group?name=Files", "Files moves to WS08R2-S2.", `!action="/do"`)
@@ -327,27 +327,7 @@ func TestRussian(t *testing.T) {
 	has(t, b, s.URL+"/", `<html lang="en">`)
 }
 
-func TestSpeeds(t *testing.T) {
-	var s speeds
-	now := time.Unix(1_800_000_000, 0)
-	of := func(node string, read, written uint64) *apipb.VolumeTraffic {
-		return &apipb.VolumeTraffic{Volume: "V", Node: node, ReadBytes: read, WrittenBytes: written}
-	}
-	for i, step := range []struct {
-		after  time.Duration
-		counts []*apipb.VolumeTraffic
-		want   *speed
-	}{
-		{0, []*apipb.VolumeTraffic{of("s1", 1000, 1000), of("s2", 0, 0)}, nil},
-		{2 * time.Second, []*apipb.VolumeTraffic{of("s1", 1200, 1400), of("s2", 20, 0)}, &speed{110, 200}},
-		// s1 has restarted, s3 is new
-		{time.Second, []*apipb.VolumeTraffic{of("s1", 5, 5), of("s2", 30, 7), of("s3", 9999, 9999)}, &speed{10, 7}},
-		{time.Hour, []*apipb.VolumeTraffic{of("s2", 99999, 99999)}, nil},
-	} {
-		now = now.Add(step.after)
-		s.add(now, step.counts)
-		if got := s.byVolume["V"]; fmt.Sprint(got) != fmt.Sprint(step.want) {
-			t.Errorf("step %d: %v, want %v", i, got, step.want)
-		}
-	}
-}
+var words = regexp.MustCompile(`<span class="word">([^<]*)</span>`)
+
+// unmarked is a page without the marks that only keep words on one line.
+func unmarked(page string) string { return words.ReplaceAllString(page, "$1") }

@@ -14,6 +14,7 @@ import (
 
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/ui"
 )
 
 // fixedResponses are the responses to the calls for which the fake has no method, in protobuf's text format. TEXT
@@ -146,7 +147,7 @@ func withPolicies(s *apipb.StatusResponse) {
 	s.Cluster.Format, s.Cluster.FormatReachable, s.Profile = 15, 16, &apipb.Profile{Name: "normal", LeaseMs: 5000}
 	s.Rules = []*apipb.RuleInfo{{Name: "mail", Kind: "apart", Strict: true, Groups: []string{"vWS08-DC01", "vWS08-EX01"}}}
 	s.Volumes[0].Disk, s.Volumes[0].Path, s.Volumes[0].WarnAt = "Cluster Disk 2", "/ClusterStorage/Volume1", []uint32{80, 90, 95, 99}
-	files := groupNamed(s, "Files")
+	files := ui.GroupNamed(s, "Files")
 	files.Policy = &apipb.PolicyInfo{Priority: "medium", MaxFailovers: 1, FailoverPeriodMs: 21_600_000, Failback: "never"}
 	files.Resources = []*apipb.ResourceInfo{
 		{Name: "ip", Type: "address", State: "online", Settings: map[string]string{"ip": "192.168.100.60"}, Restarts: 1, TimeoutMs: 180_000},

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"sync"
@@ -20,6 +21,7 @@ import (
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
+	"quorate/cluster/console/internal/ui"
 )
 
 // secret is what the nodes of the tests share.
@@ -39,6 +41,7 @@ type fake struct {
 	// other is the console of another node, which may have made a code.
 	other     *Console
 	statuses  atomic.Int64 // number of Status calls
+	minute    atomic.Int64 // varies the load that is reported
 	busy      atomic.Bool  // another operation blocks a restore
 	plain     bool         // no harmful texts and no faults
 	hasTasks  atomic.Bool  // operations are in progress, so every page has the task bar
@@ -230,7 +233,7 @@ func (f *fake) LiveMigrate(
 	ctx context.Context, r *connect.Request[apipb.LiveMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate],
 ) error {
 	f.say(ctx, "moves %s to %q", r.Msg.Vm, r.Msg.To)
-	f.change(func(s *apipb.StatusResponse) { groupNamed(s, r.Msg.Vm).Owner = cmp.Or(r.Msg.To, "WS08R2-S2") })
+	f.change(func(s *apipb.StatusResponse) { ui.GroupNamed(s, r.Msg.Vm).Owner = cmp.Or(r.Msg.To, "WS08R2-S2") })
 	if r.Msg.Vm == harmful {
 		return out.Send(&apipb.MigrationUpdate{Vm: r.Msg.Vm, Done: true, Result: "failed", Reason: "no node has enough memory"})
 	}
@@ -299,7 +302,7 @@ func (f *fake) NodeDrain(
 ) (*connect.Response[apipb.NodeDrainResponse], error) {
 	if !r.Msg.Check {
 		f.say(ctx, "drains %s %s", r.Msg.Node, r.Msg.Force)
-		f.change(func(s *apipb.StatusResponse) { nodeNamed(s, r.Msg.Node).Drain = &apipb.DrainInfo{State: "drained"} })
+		f.change(func(s *apipb.StatusResponse) { ui.NodeNamed(s, r.Msg.Node).Drain = &apipb.DrainInfo{State: "drained"} })
 	}
 	return connect.NewResponse(&apipb.NodeDrainResponse{
 		Node: r.Msg.Node, Plan: []*apipb.DrainItem{{Name: "vWS08-SQL01", Kind: "machine", How: "live", To: "WS08R2-S2"}},
@@ -324,7 +327,7 @@ func (f *fake) BalanceShow(context.Context, *connect.Request[apipb.BalanceShowRe
 		Nodes: []*apipb.NodeLoad{
 			{
 				Node: "WS08R2-S1", Known: true, Cpus: 16, MemoryMib: 24 << 10, Loaded: 500, Load: &apipb.LoadResponse{
-					Used:     &apipb.Use{CpuMilli: 4000, MemoryMib: 12 << 10},
+					Used:     &apipb.Use{CpuMilli: f.wave(40, 4000), MemoryMib: 12 << 10},
 					Machines: map[string]*apipb.Use{"vWS08-SQL01": {CpuMilli: 700, MemoryMib: 2 << 10}},
 				},
 			},
@@ -366,4 +369,10 @@ func (*fake) RoleOf(name string, _ []byte) (access.Role, error) {
 		return access.Reader, nil
 	}
 	return access.Stranger, errors.New(name + " has been revoked")
+}
+
+// wave returns a load that is mean at minute 0, and swings around that.
+func (f *fake) wave(period, mean float64) int64 {
+	minute := float64(f.minute.Load())
+	return int64(mean * (1 + .4*math.Sin(minute/period) + .2*math.Sin(minute*1.7)))
 }

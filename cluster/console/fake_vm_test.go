@@ -19,6 +19,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
+	"quorate/cluster/console/internal/ui"
 	"quorate/resources/media"
 	"quorate/resources/vm"
 )
@@ -83,7 +84,7 @@ func (f *fake) VmShow(
 	ctx context.Context, r *connect.Request[apipb.VmShowRequest],
 ) (*connect.Response[apipb.VmShowResponse], error) {
 	s, _ := f.Status(ctx, nil)
-	name, g := r.Msg.Name, groupNamed(s.Msg, r.Msg.Name)
+	name, g := r.Msg.Name, ui.GroupNamed(s.Msg, r.Msg.Name)
 	if g == nil && name != fakeTemplate {
 		return nil, connect.NewError(connect.CodeNotFound, errors.New("there is no machine "+name))
 	}
@@ -112,7 +113,7 @@ func (f *fake) VmInventory(
 	res := &apipb.VmInventoryResponse{Machines: []*apipb.VmInventoryEntry{
 		{Name: fakeTemplate, Volume: "Volume1", Template: true, MemoryMib: 2048, Description: f.descriptionOf(fakeTemplate)},
 	}}
-	for _, g := range slices.DeleteFunc(s.Msg.Groups, func(g *apipb.GroupInfo) bool { return !isMachine(g) }) {
+	for _, g := range slices.DeleteFunc(s.Msg.Groups, func(g *apipb.GroupInfo) bool { return !ui.IsMachine(g) }) {
 		res.Machines = append(res.Machines,
 			&apipb.VmInventoryEntry{Name: g.Name, Volume: g.Volume, Tags: g.Tags, Description: f.descriptionOf(g.Name)})
 	}
@@ -126,8 +127,10 @@ func (f *fake) VmUsage(
 	res := &apipb.VmUsageResponse{}
 	for i, g := range s.Msg.Groups {
 		res.Machines = append(res.Machines, &apipb.VmUsageInfo{
-			Name: g.Name, Use: &apipb.Use{CpuMilli: int64(700+i*400) % 2000, MemoryMib: int64(g.MemoryMib) + 300},
-			Traffic: &apipb.VmTraffic{DiskRead: 12 << 20, DiskWritten: 3 << 20, Received: 640 << 10, Sent: 2 << 20},
+			Name: g.Name, Use: &apipb.Use{CpuMilli: f.wave(7, float64((700+i*400)%2000)), MemoryMib: int64(g.MemoryMib) + 300},
+			Traffic: &apipb.VmTraffic{
+				DiskRead: f.wave(5, 12<<20), DiskWritten: f.wave(9, 3<<20), Received: f.wave(4, 640<<10), Sent: f.wave(11, 2<<20),
+			},
 		})
 	}
 	return connect.NewResponse(res), err

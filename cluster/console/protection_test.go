@@ -116,7 +116,7 @@ func (*fake) BackupStatus(
 ) (*connect.Response[apipb.BackupStatusResponse], error) {
 	return connect.NewResponse(&apipb.BackupStatusResponse{Machines: []*apipb.BackupStanding{
 		{Machine: "vWS08-DC01", Point: "p3", AtMs: time.Now().UnixMilli()},
-		{Machine: "vWS08-FS01", Point: "p1", AtMs: time.Now().Add(-2 * recentPoint).UnixMilli()},
+		{Machine: "vWS08-FS01", Point: "p1", AtMs: time.Now().Add(-2 * (7 * 24 * time.Hour)).UnixMilli()},
 		{Machine: "vWS08-WEB01"},
 	}}), nil
 }
@@ -155,8 +155,8 @@ func TestProtectionIsShownByRole(t *testing.T) {
 	buttons := []string{"Make a checkpoint", "Delete…", "Cancel the backup", "Verify…", "Revert…", "Restore in place…", "Restore as new…"}
 	for name, allowed := range map[string]int{"rita": 0, "oleg": 4, "anna": len(buttons)} {
 		b := browser(t, c, s, name)
-		page := pageWith(t, b, s.URL+vmPath(protected, "backups"), "not verified") +
-			pageWith(t, b, s.URL+vmPath(protected, "checkpoints"), "merged") + pageWith(t, b, s.URL+vmPath(protected, ""), "Replica")
+		page := pageWith(t, b, s.URL+tabPath(protected, "backups"), "not verified") +
+			pageWith(t, b, s.URL+tabPath(protected, "checkpoints"), "merged") + pageWith(t, b, s.URL+tabPath(protected, ""), "Replica")
 		hasAll(t, page, "incremental, 612\u00a0MiB", "damaged:", "10\u00a0GiB of 40\u00a0GiB are read.", "1\u00a0GiB of 3\u00a0GiB are copied.",
 			"sends to site-b", "The lag is 42 s.")
 		for i, button := range buttons {
@@ -173,7 +173,7 @@ func pageWith(t *testing.T, b *http.Client, address, text string) string {
 	t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(slowTime / 2); ; <-tick.C {
+	for end := time.Now().Add(time.Minute / 2); ; <-tick.C {
 		_, page := read(t, b, address)
 		if strings.Contains(page, text) {
 			return page
@@ -187,7 +187,7 @@ func pageWith(t *testing.T, b *http.Client, address, text string) string {
 func TestHungTargetDoesNotBlockPage(t *testing.T) {
 	f := &fake{hangs: make(chan struct{})}
 	c, s := serve(t, f)
-	b, at := browser(t, c, s, "anna"), s.URL+vmPath(protected, "backups")
+	b, at := browser(t, c, s, "anna"), s.URL+tabPath(protected, "backups")
 	hasAll(t, pageWith(t, b, at, "The target far does not respond."), "runs on WS08R2-S1", "612\u00a0MiB, nas")
 	close(f.hangs)
 	pageWith(t, b, at, "The target far cannot be read: the share is not mounted")
@@ -197,8 +197,8 @@ func TestButtonsOfCheckpointsAndJobs(t *testing.T) {
 	f := &fake{}
 	c, s := serve(t, f)
 	b := browser(t, c, s, "anna")
-	page := pageWith(t, b, s.URL+vmPath(protected, "checkpoints"), "Revert…")
-	send(t, b, s.URL+"/do", formOf(t, pageWith(t, b, s.URL+vmPath(protected, "backups"), "Cancel the backup"), "Cancel the backup"))
+	page := pageWith(t, b, s.URL+tabPath(protected, "checkpoints"), "Revert…")
+	send(t, b, s.URL+"/do", formOf(t, pageWith(t, b, s.URL+tabPath(protected, "backups"), "Cancel the backup"), "Cancel the backup"))
 	back := formOf(t, page, "Revert…")
 	send(t, b, s.URL+"/do", back)
 	back.Set("to", "1")
@@ -216,7 +216,7 @@ func TestRestoreInPlace(t *testing.T) {
 	b := browser(t, c, s, "anna")
 	ask := func(machine string) string {
 		link := "restore&name=" + machine + "&point=p3&target=nas"
-		pageWith(t, b, s.URL+vmPath(machine, "backups"), html.EscapeString(link))
+		pageWith(t, b, s.URL+tabPath(machine, "backups"), html.EscapeString(link))
 		form, _ := fillIn(t, b, s.URL, link, "", "check")
 		return send(t, b, s.URL+"/wizard", form)
 	}

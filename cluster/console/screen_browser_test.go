@@ -31,7 +31,7 @@ func TestScreenInABrowser(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}
-	if _, err := files.Open(remotes["/screen"].needs); err != nil {
+	if _, err := files.Open("static/lib/novnc/core/rfb.js"); err != nil {
 		t.Skip("noVNC and xterm.js are not here; run `make build` with npm")
 	}
 	dir, err := os.MkdirTemp("", "screen") // a t.TempDir is too long for sockets

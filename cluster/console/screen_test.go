@@ -3,13 +3,13 @@ package console
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -126,16 +126,16 @@ func TestBrowserIsJoinedToTheMachine(t *testing.T) {
 	}{
 		"an operator": {
 			oleg, "vWS08-SQL01",
-			[]string{"one", strings.Repeat("x", maxInput), "bye"},
-			"hello oleg" + "one" + strings.Repeat("x", maxInput),
+			[]string{"one", strings.Repeat("x", inputLimit), "bye"},
+			"hello oleg" + "one" + strings.Repeat("x", inputLimit),
 			websocket.StatusGoingAway, "",
 		},
-		"a large message":        {oleg, "vWS08-SQL01", []string{strings.Repeat("x", maxInput+1)}, "", websocket.StatusMessageTooBig, ""},
+		"a large message":        {oleg, "vWS08-SQL01", []string{strings.Repeat("x", inputLimit+1)}, "", websocket.StatusMessageTooBig, ""},
 		"the second":             {oleg, "vWS08-FS01", []string{"x"}, "held", websocket.StatusGoingAway, ""},
 		"a machine that is off":  {oleg, "vWS08-WEB01", nil, "", websocket.StatusInternalError, `"vWS08-WEB01" does not run`},
-		"a reader":               {rita, "vWS08-SQL01", nil, "", closedForbidden, "is not allowed for reader rita"},
-		"a user who was revoked": {eve, "vWS08-SQL01", nil, "", closedSignedOut, ""},
-		"nobody":                 {s.Client(), "vWS08-SQL01", nil, "", closedSignedOut, ""},
+		"a reader":               {rita, "vWS08-SQL01", nil, "", forbiddenCode, "is not allowed for reader rita"},
+		"a user who was revoked": {eve, "vWS08-SQL01", nil, "", signedOutCode, ""},
+		"nobody":                 {s.Client(), "vWS08-SQL01", nil, "", signedOutCode, ""},
 	} {
 		for _, page := range []string{"/screen", "/serial"} {
 			ws, _, err := dial(t, test.by, s.URL+page+"/data?name="+test.machine, s.URL)
@@ -160,11 +160,11 @@ func TestBrowserIsJoinedToTheMachine(t *testing.T) {
 		t.Errorf("WebSocket from another origin = %v, %v, want status 403", res, err)
 	}
 	// A slot is released shortly after the browser sees the close.
-	for taken := range maxScreens {
+	for taken := range screensOfNode {
 		select {
-		case c.screens <- struct{}{}:
+		case c.server.Slots("screens and serial consoles", screensOfNode) <- struct{}{}:
 		case <-time.After(time.Minute):
-			t.Fatalf("%d screen slots were not released within a minute", maxScreens-taken)
+			t.Fatalf("%d screen slots were not released within a minute", screensOfNode-taken)
 		}
 	}
 }
@@ -178,13 +178,12 @@ func TestPageSaysWhyThereIsNoScreen(t *testing.T) {
 			strings.Contains(text, `type="module"`) {
 			t.Errorf("%s for a reader: want a note about the operator role and no script, got:\n%s", path, text)
 		}
-		was := remotes[path]
-		remotes[path] = remote{needs: "static/lib/none", command: was.command, open: was.open}
+		c.server.Files = fstest.MapFS{}
 		oleg := browser(t, c, s, "oleg")
 		_, text := read(t, oleg, address)
-		remotes[path] = remote{needs: "static/style.css", command: was.command, open: was.open}
+		c.server.Files = fstest.MapFS{"static/lib/novnc/core/rfb.js": {}, "static/lib/xterm/xterm.mjs": {}}
 		_, strange := read(t, oleg, s.URL+path+"?name="+url.QueryEscape(harmful))
-		remotes[path] = was
+
 		if want := `data-url="` + path + `/data?name=%3cimg%20src%3dx`; !strings.Contains(strange, want) {
 			t.Errorf("%s: %s is not in\n%s", path, want, strange)
 		}
@@ -209,15 +208,15 @@ func TestOpenScreenEndsWithTheSession(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if text, why := hears(t, ws); text != "hello anna" || why.Code != closedSignedOut {
-		t.Errorf("received %q, then %v; want \"hello anna\", then closedSignedOut", text, why)
+	if text, why := hears(t, ws); text != "hello anna" || why.Code != signedOutCode {
+		t.Errorf("received %q, then %v; want \"hello anna\", then signedOutCode", text, why)
 	}
 }
 
 func TestScreenLimit(t *testing.T) {
 	c, s := serve(t, &fake{})
-	for range maxScreens {
-		c.screens <- struct{}{}
+	for range screensOfNode {
+		c.server.Slots("screens and serial consoles", screensOfNode) <- struct{}{}
 	}
 	ws, _, err := dial(t, browser(t, c, s, "anna"), s.URL+"/screen/data?name=vWS08-SQL01", s.URL)
 	if err != nil {
@@ -228,42 +227,10 @@ func TestScreenLimit(t *testing.T) {
 	}
 }
 
-// TestCallsWithinTheProcessEndWithTheirCaller checks that in-process handlers stop when the caller cancels,
-// even while they are responding.
-func TestCallsWithinTheProcessEndWithTheirCaller(t *testing.T) {
-	for what, handler := range map[string]http.HandlerFunc{
-		"reads": func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) },
-		"writes": func(w http.ResponseWriter, _ *http.Request) {
-			for {
-				if _, err := w.Write([]byte("more")); err != nil {
-					return
-				}
-			}
-		},
-	} {
-		ended := make(chan struct{})
-		ctx, cancel := context.WithCancel(t.Context())
-		more, in := io.Pipe() // no data is ever written
-		r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://clusterd", more)
-		if err != nil {
-			t.Fatal(err)
-		}
-		transport := local{http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			defer close(ended)
-			w.WriteHeader(http.StatusOK)
-			handler(w, r)
-		})}
-		res, err := transport.RoundTrip(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		cancel()
-		select {
-		case <-ended:
-		case <-time.After(time.Minute):
-			t.Errorf("a handler that %s still runs a minute after its caller canceled", what)
-		}
-		res.Body.Close()
-		in.Close()
-	}
-}
+// The limits of a node, and the codes with which it closes a WebSocket. The scripts and the manual rely on them.
+const (
+	screensOfNode                      = 100
+	inputLimit                         = 64 << 10
+	signedOutCode websocket.StatusCode = 4401
+	forbiddenCode websocket.StatusCode = 4403
+)

@@ -46,8 +46,7 @@ func (c *Console) Serve(o options.Console) (stop func()) {
 		defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		go c.record(ctx)
-		go c.recordVMs(ctx)
+		go c.server.Record(ctx)
 		return s.ServeTLS(netutil.LimitListener(l, maxConnections), "", "")
 	})
 }

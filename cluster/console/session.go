@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"quorate/cluster/access"
+	"quorate/cluster/console/internal/ui"
 	"quorate/cluster/internal/signin"
 )
 
@@ -148,10 +149,10 @@ var errOver = errors.New("the session has expired")
 
 // authenticate returns the user of a request, identified by the session cookie or else by the client
 // certificate.
-func (c *Console) authenticate(r *http.Request) (user, error) {
+func (c *Console) authenticate(r *http.Request) (ui.User, error) {
 	secret := c.Cluster.ConsoleSecret()
 	if secret == nil {
-		return user{}, errNoCluster
+		return ui.User{}, errNoCluster
 	}
 	k, err := r.Cookie(cookie)
 	if err != nil {
@@ -159,22 +160,23 @@ func (c *Console) authenticate(r *http.Request) (user, error) {
 		if err == nil && !by.IsUser() {
 			err = errOver
 		}
-		return user{name: by.User, role: by.Role, grants: by.Grants, certified: true}, err
+		return ui.User{Name: by.User, Role: by.Role, Grants: by.Grants, Certified: true}, err
 	}
 	s, is := verify(secret, k.Value, time.Now())
 	if !is || c.ended.has(hashOf(k.Value), s) {
-		return user{}, errOver
+		return ui.User{}, errOver
 	}
 	if c.sessions != nil {
 		if err := c.sessions.CheckSession(s.describe(k.Value)); err != nil {
-			return user{}, err
+			return ui.User{}, err
 		}
 	}
 	by, err := c.callerOf(s)
 	if s.Display {
 		by = asReader(by)
 	}
-	return user{name: s.User, role: by.Role, grants: by.Grants, ends: time.Unix(s.Ends, 0), session: hashOf(k.Value), display: s.Display}, err
+	return ui.User{Name: s.User, Role: by.Role, Grants: by.Grants, Ends: time.Unix(s.Ends, 0), Session: hashOf(k.Value), Display: s.Display},
+		err
 }
 
 // sessionOf returns the session in the cookie of a request, with its token. It may have been ended.
@@ -185,23 +187,6 @@ func (c *Console) sessionOf(r *http.Request) (s session, token string, valid boo
 	}
 	s, valid = verify(c.Cluster.ConsoleSecret(), k.Value, time.Now())
 	return s, k.Value, valid
-}
-
-// signedIn passes requests of signed-in users to next, and redirects others to the sign-in page.
-func (c *Console) signedIn(next func(http.ResponseWriter, *http.Request, user)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		u, err := c.authenticate(r)
-		if err != nil && r.URL.Path == "/live" {
-			http.Error(w, err.Error(), http.StatusUnauthorized)
-			return
-		}
-		if err != nil {
-			http.Redirect(w, r, "/signin", http.StatusSeeOther)
-			return
-		}
-		c.noteActivity(r)
-		next(w, r, u)
-	}
 }
 
 func setCookie(w http.ResponseWriter, value string, ends time.Time) {

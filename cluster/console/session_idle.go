@@ -4,6 +4,8 @@ import (
 	"net/http"
 
 	"quorate/cluster/access"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
 )
 
 // isAutomatic reports whether a page sends a request by itself: for its updates, for the thumbnail of a screen, or to learn why its
@@ -23,10 +25,12 @@ func (c *Console) noteActivity(r *http.Request) {
 }
 
 // stayActive answers the request with which a page reports that its user types or clicks, for example on the screen of a VM.
-func stayActive(w http.ResponseWriter, _ *http.Request, _ user) { w.WriteHeader(http.StatusNoContent) }
+func stayActive(w http.ResponseWriter, _ *http.Request, _ ui.User) {
+	w.WriteHeader(http.StatusNoContent)
+}
 
 // becomeDisplay replaces a session by one for a wall display, which has no idle timeout and can only read.
-func (c *Console) becomeDisplay(w http.ResponseWriter, r *http.Request, _ user) {
+func (c *Console) becomeDisplay(w http.ResponseWriter, r *http.Request, _ ui.User) {
 	// Without an idle timeout there may be older nodes, which would give a display all rights of its user.
 	if s, _, valid := c.sessionOf(r); valid && !s.Display && c.sessions != nil && c.sessions.IdleTimeout() > 0 {
 		s.Display = true
@@ -49,10 +53,10 @@ func asReader(by access.Caller) access.Caller {
 }
 
 // notForDisplays refuses the requests of a wall display, at which anybody may stand.
-func (c *Console) notForDisplays(next func(http.ResponseWriter, *http.Request, user)) http.HandlerFunc {
-	return c.signedIn(func(w http.ResponseWriter, r *http.Request, u user) {
-		if u.display {
-			c.renderError(w, page{Lang: langOf(r), Node: c.Node, User: u, Still: true}, errRole)
+func (c *Console) notForDisplays(next func(http.ResponseWriter, *http.Request, ui.User)) http.HandlerFunc {
+	return c.server.SignedIn(func(w http.ResponseWriter, r *http.Request, u ui.User) {
+		if u.Display {
+			c.server.RenderError(w, ui.Page{Lang: i18n.LanguageOf(r), Node: c.Node, User: u, Still: true}, ui.ErrRole)
 			return
 		}
 		next(w, r, u)

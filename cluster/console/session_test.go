@@ -86,7 +86,7 @@ func TestCodeOfAnotherNode(t *testing.T) {
 	k := b.Jar.Cookies(&url.URL{Scheme: "https", Host: strings.TrimPrefix(s.URL, "https://")})[0]
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
 	r.AddCookie(k)
-	if u, err := other.authenticate(r); err != nil || u.name != "anna" {
+	if u, err := other.authenticate(r); err != nil || u.Name != "anna" {
 		t.Errorf("authenticate on the other node = %v, %v, want anna", u, err)
 	}
 	res, err := b.PostForm(s.URL+"/signout", nil)

@@ -10,6 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/cluster/access"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
 	"quorate/cluster/internal/signin"
 )
 
@@ -63,13 +65,13 @@ func (c *Console) showSignin(w http.ResponseWriter, r *http.Request, v signinVie
 	if c.SignIn != nil {
 		v.Methods = c.SignIn.Methods()
 	}
-	p := page{Node: c.Node, Lang: langOf(r), View: v}
+	p := ui.Page{Node: c.Node, Lang: i18n.LanguageOf(r), View: v}
 	if err != nil {
-		p.Said = sentence(plain(p.Lang, translatable(err)))
+		p.Said = i18n.Sentence(i18n.ErrorText(p.Lang, translatable(err)))
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.WriteHeader(http.StatusForbidden)
 	}
-	c.render(w, "signin.html", p)
+	c.server.Render(w, "signin.html", p)
 }
 
 // elsewhereTime is the timeout for redeeming a code on other nodes.

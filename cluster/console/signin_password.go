@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/internal/signin"
 	"quorate/cluster/internal/signin/credential"
 )
@@ -14,30 +15,30 @@ import (
 // credentialFaults repeats the errors of package signin and of the API that users see often, so that they are
 // translated.
 var credentialFaults = []error{
-	fault("the name or the password is wrong, or the user is disabled"),
-	fault("the name or the password is wrong, or the directory cannot be reached: local users can still sign in, " +
+	i18n.Fault("the name or the password is wrong, or the user is disabled"),
+	i18n.Fault("the name or the password is wrong, or the directory cannot be reached: local users can still sign in, " +
 		"and users of another directory with its name in front of theirs"),
-	fault("the code is wrong or was already used: enter the next one, or a recovery code"),
-	fault("too many sign-ins have failed: wait 15 minutes, or use a computer from which you have signed in before"),
-	fault("too many sign-ins are in progress: try again"),
-	fault("your account has no role in this cluster: ask an administrator"),
-	fault("this node has no quorum, so only local users can sign in, and not with a recovery code"),
-	fault("the current password is wrong"),
-	fault("the code is wrong: enter the current one, and check the clock of the phone"),
-	fault("your second factor is locked after too many wrong codes: enter a recovery code, or have an " +
+	i18n.Fault("the code is wrong or was already used: enter the next one, or a recovery code"),
+	i18n.Fault("too many sign-ins have failed: wait 15 minutes, or use a computer from which you have signed in before"),
+	i18n.Fault("too many sign-ins are in progress: try again"),
+	i18n.Fault("your account has no role in this cluster: ask an administrator"),
+	i18n.Fault("this node has no quorum, so only local users can sign in, and not with a recovery code"),
+	i18n.Fault("the current password is wrong"),
+	i18n.Fault("the code is wrong: enter the current one, and check the clock of the phone"),
+	i18n.Fault("your second factor is locked after too many wrong codes: enter a recovery code, or have an " +
 		"administrator or root on a node run `clusterctl user set NAME --unlock`"),
-	fault("your password has expired or must be changed: change it in the directory first"),
-	fault("the directory does not let you sign in at this time or from here: ask its administrator"),
-	fault("the password is one of the most common ones: choose another, for example several unrelated words"),
-	fault("the password is easy to guess from the name of the user, the cluster, a role or this product: choose another"),
-	fault("changing the second factor needs a code of the current one, or a recovery code"),
-	fault("your role needs a second factor: you can replace it, but not remove it"),
+	i18n.Fault("your password has expired or must be changed: change it in the directory first"),
+	i18n.Fault("the directory does not let you sign in at this time or from here: ask its administrator"),
+	i18n.Fault("the password is one of the most common ones: choose another, for example several unrelated words"),
+	i18n.Fault("the password is easy to guess from the name of the user, the cluster, a role or this product: choose another"),
+	i18n.Fault("changing the second factor needs a code of the current one, or a recovery code"),
+	i18n.Fault("your role needs a second factor: you can replace it, but not remove it"),
 }
 
 // translatable returns the one of credentialFaults that has the text of err, or else err.
 func translatable(err error) error {
 	for _, known := range credentialFaults {
-		if known.Error() == plain("en", err) {
+		if known.Error() == i18n.ErrorText("en", err) {
 			return known
 		}
 	}
@@ -81,7 +82,7 @@ const (
 	enrolmentTime = 15 * time.Minute
 )
 
-var errSlowSignin = fault("the sign-in has taken too long: begin again")
+var errSlowSignin = i18n.Fault("the sign-in has taken too long: begin again")
 
 // signinWithPassword handles both steps of a sign-in: the password, and the code of the second factor.
 func (c *Console) signinWithPassword(w http.ResponseWriter, r *http.Request, secret []byte) {

@@ -3,6 +3,7 @@ package console
 import (
 	"testing"
 
+	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/internal/signin"
 )
 
@@ -10,7 +11,7 @@ func TestReasonsOfFailedSignInsAreTranslated(t *testing.T) {
 	for _, err := range []error{
 		signin.ErrWrong, signin.ErrUnreachable, signin.ErrWrongCode, signin.ErrTooMany, signin.ErrBusy, signin.ErrNoRole, signin.ErrNoQuorum,
 	} {
-		if plain("ru", translatable(err)) == err.Error() {
+		if i18n.ErrorText("ru", translatable(err)) == err.Error() {
 			t.Errorf("%q is not among credentialFaults", err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/internal/signin"
 	"quorate/cluster/internal/signin/oidc"
 )
@@ -64,12 +65,12 @@ func (c *Console) returnFromProvider(w http.ResponseWriter, r *http.Request) {
 	if !pending.IsResponseOfIssuer(q) {
 		c.Log.Warn("the response to a sign-in does not name the provider that was asked", zap.String("directory", pending.Directory),
 			zap.String("iss", fmt.Sprintf("%.200s", q.Get("iss"))))
-		c.showSignin(w, r, signinView{}, fault("the response is not from the provider %s: begin again", pending.Directory))
+		c.showSignin(w, r, signinView{}, i18n.Fault("the response is not from the provider %s: begin again", pending.Directory))
 		return
 	}
 	if refusal := q.Get("error"); refusal != "" {
 		text := fmt.Sprintf("%.60s %.300s", refusal, q.Get("error_description"))
-		c.showSignin(w, r, signinView{}, fault("the provider has refused the sign-in: %s", strings.TrimSpace(text)))
+		c.showSignin(w, r, signinView{}, i18n.Fault("the provider has refused the sign-in: %s", strings.TrimSpace(text)))
 		return
 	}
 	res, err := c.SignIn.FinishWithProvider(r.Context(), signin.Origin{Address: r.RemoteAddr}, pending.Flow, q.Get("state"), q.Get("code"))

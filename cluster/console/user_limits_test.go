@@ -1,8 +1,6 @@
 package console
 
 import (
-	"context"
-	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -23,11 +21,11 @@ func TestOneUserCannotTakeAllLivePages(t *testing.T) {
 	}
 	rita := browser(t, c, s, "rita")
 	pages := make(chan *http.Response)
-	for range maxLive {
+	for range livePagesOfNode {
 		go func() { pages <- live(rita) }()
 	}
 	refusal := ""
-	for range maxLive {
+	for range livePagesOfNode {
 		if res := <-pages; res.StatusCode != http.StatusOK {
 			text, _ := io.ReadAll(res.Body)
 			refusal = string(text)
@@ -52,7 +50,7 @@ func TestOneUserCannotTakeAllScreens(t *testing.T) {
 	}
 	oleg := browser(t, c, s, "oleg")
 	var err error
-	for i := 0; i < maxScreens && err == nil; i++ {
+	for i := 0; i < screensOfNode && err == nil; i++ {
 		err = open(oleg)
 	}
 	if websocket.CloseStatus(err) != websocket.StatusTryAgainLater || !strings.Contains(err.Error(), "the limit for a user") {
@@ -63,33 +61,4 @@ func TestOneUserCannotTakeAllScreens(t *testing.T) {
 	}
 }
 
-func TestOneUserCannotTakeAllJobs(t *testing.T) {
-	c, _ := serve(t, &fake{})
-	quick := func(context.Context, service, func(phrase)) (outcome, error) { return outcome{}, nil }
-	endless := func(context.Context, service, func(phrase)) (outcome, error) {
-		<-t.Context().Done()
-		return outcome{}, nil
-	}
-	run := func(name, id string) {
-		j, err := c.begin(&job{id: id}, user{name: name}, quick)
-		if err != nil {
-			t.Fatalf("job %s of %s: %v", id, name, err)
-		}
-		<-j.done
-	}
-	run("anna", "first")
-	for i := range maxJobs {
-		run("oleg", fmt.Sprint("quick", i))
-	}
-	if c.jobs.of(user{name: "anna"}, "first") == nil {
-		t.Error("one user's jobs have displaced the result of another")
-	}
-	var err error
-	for i := 0; i < maxRunning && err == nil; i++ {
-		_, err = c.begin(&job{id: fmt.Sprint(i)}, user{name: "oleg"}, endless)
-	}
-	if err == nil || !strings.Contains(err.Error(), "the limit for a user") {
-		t.Errorf("one user's last job = %v, want a refusal that names the limit", err)
-	}
-	run("anna", "second")
-}
+const livePagesOfNode = 200

@@ -4,13 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
 
@@ -126,7 +124,7 @@ func TestVMPagesAreAccessible(t *testing.T) {
 		t.Skip("axe-core is not here; `make check` installs it")
 	}
 	c, s := serve(t, annotatedFake(&fake{plain: true}))
-	recordADayOfVM(c, "vWS08-SQL01")
+	recordADay(t, c)
 	b := signedIn(t, c, s)
 	for name, path := range vmPictures {
 		b.Open(s.URL + path)
@@ -137,16 +135,4 @@ func TestVMPagesAreAccessible(t *testing.T) {
 	b.Press("More actions")
 	b.Accessible(axe)
 	b.Shots("vm-menu")
-}
-
-func recordADayOfVM(c *Console, name string) {
-	for i := range 24 * 60 {
-		wave := func(period, mean float64) int64 {
-			return int64(mean * (1 + .4*math.Sin(float64(i)/period) + .2*math.Sin(float64(i)*1.7)))
-		}
-		c.vms.history.add(time.Now().Add(time.Duration(i-24*60)*time.Minute), map[string]*apipb.VmUsageInfo{name: {
-			Use:     &apipb.Use{CpuMilli: wave(7, 700), MemoryMib: 3900},
-			Traffic: &apipb.VmTraffic{DiskRead: wave(5, 12<<20), DiskWritten: wave(9, 3<<20), Received: wave(4, 640<<10), Sent: wave(11, 2<<20)},
-		}}, []*apipb.GroupInfo{{Name: name}})
-	}
 }

@@ -9,13 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/ui"
 )
 
 func annotatedFake(f *fake) *fake {
@@ -30,7 +30,7 @@ func TestVMPageShowsWhatMatters(t *testing.T) {
 	pageWith(t, b, s.URL+"/machine?name=vWS08-DC01", "Latest backup")
 	has(t, b, at, "/machine/screenshot?name=vWS08-SQL01", "10.0.0.12", "35 %", "sent 2 MiB/s", "/machines?tag=finance", "debian.iso",
 		"Memory: 4 GiB → 8 GiB", "it has the most free memory", "!it runs there", "!memory_mib", "!"+harmful)
-	has(t, b, at+"&tab=settings", "at its next start: 8 GiB", "at most 500 IOPS", "VLAN 20", "2 in 6h, 0 used", "do=vm-disk-grow")
+	has(t, b, at+"&tab=settings", "at its next start: 8 GiB", "at most 500 IOPS", "VLAN 20", "2 in 6 h, 0 used", "do=vm-disk-grow")
 	has(t, b, at+"&tab=history&log=1", "OK Started\n", "is online on WS08R2-S1", "!"+harmful)
 	has(t, b, s.URL+"/machine?name="+fakeTemplate, "is a template.", "do=vm-clone", "Convert to a VM", "!tab=backups")
 	has(t, browser(t, c, s, "rita"), at+"&tab=settings", "debian.iso", "!/wizard", "!/machine/screenshot")
@@ -71,32 +71,24 @@ func TestVMListSortsAndSearches(t *testing.T) {
 }
 
 func TestInventoryShowsUserByTagOnlyTheirVMs(t *testing.T) {
-	c, s := serve(t, annotatedFake(&fake{}))
+	f := annotatedFake(&fake{withCertificate: userByTag(access.Grant{Role: access.Reader, Tag: "production"})})
+	c, s := serve(t, f)
 	pageWith(t, browser(t, c, s, "rita"), s.URL+"/machines", fakeTemplate)
-	u := user{role: access.TagUser, grants: access.NewGrants(access.Grant{Role: access.Reader, Tag: "production"})}
-	got := viewRequest{console: c, page: &page{User: u}}.vmInventory()
-	if len(got) != 2 || got[0].Name != "vWS08-SQL01" || got[1].Name != "vWS08-FS01" {
-		t.Errorf("the inventory of a reader of the tag production is %v, want its two VMs", got)
-	}
+	has(t, s.Client(), s.URL+"/machines", "vWS08-SQL01", "!"+fakeTemplate)
 }
 
 func TestUserByTagGetsButtonsByVM(t *testing.T) {
-	c, _ := serve(t, annotatedFake(&fake{plain: true}))
-	u := user{name: "tina", role: access.TagUser, grants: access.NewGrants(
-		access.Grant{Role: access.Administrator, Tag: "production"}, access.Grant{Role: access.Reader, Tag: "finance"})}
+	_, s := serve(t, annotatedFake(&fake{plain: true, withCertificate: userByTag(
+		access.Grant{Role: access.Administrator, Tag: "production"}, access.Grant{Role: access.Reader, Tag: "finance"})}))
 	for _, test := range []struct{ path, with, without string }{
-		{vmPath("vWS08-SQL01", "settings"), "do=vm-size", "do=rule"},
-		{vmPath("vWS08-SQL01", ""), "Shut down", "/node?"},
-		{vmPath("Бухгалтерия-1С", "settings"), "debian.iso", "/wizard"},
+		{tabPath("vWS08-SQL01", "settings"), "do=vm-size", "do=rule"},
+		{tabPath("vWS08-SQL01", ""), "Shut down", "/node?"},
+		{tabPath("Бухгалтерия-1С", "settings"), "debian.iso", "/wizard"},
 		{"/machines", `name="vm" value="vWS08-SQL01"`, `name="vm" value="Бухгалтерия-1С"`},
 		{"/machines", "do=machine", "do=import"},
 		{"/media", "do=machine", `type="file"`},
 	} {
-		at, _ := url.Parse(test.path)
-		page, err := c.makeContent(u, at, "en")
-		if err != nil || !strings.Contains(page, test.with) || strings.Contains(page, test.without) {
-			t.Errorf("%s: want %q and not %q, got %v and:\n%s", test.path, test.with, test.without, err, page)
-		}
+		has(t, s.Client(), s.URL+test.path, test.with, "!"+test.without)
 	}
 }
 
@@ -130,8 +122,8 @@ func confirmForm(t *testing.T, c *Console, b *http.Client, server string, form u
 	t.Helper()
 	form.Set("step", "do")
 	page := send(t, b, server+"/wizard", form)
-	if j := c.jobs.of(user{name: "anna"}, form.Get("form")); j != nil {
-		<-j.done
+	if j := c.server.Jobs.Of(ui.User{Name: "anna"}, form.Get("form")); j != nil {
+		<-j.Done
 		page = send(t, b, server+"/wizard", form) // a repeated request does nothing more
 	}
 	return html.UnescapeString(page)
@@ -201,7 +193,7 @@ func TestVMFormKeepsChangeByAnotherUser(t *testing.T) {
 	c, s := serve(t, f)
 	b := browser(t, c, s, "anna")
 	form := filledForm(t, b, s.URL+"/wizard?do=vm-failover&name=vWS08-DC01", "failback=at-once")
-	f.change(func(s *apipb.StatusResponse) { groupNamed(s, "vWS08-DC01").Policy.Priority = "high" })
+	f.change(func(s *apipb.StatusResponse) { ui.GroupNamed(s, "vWS08-DC01").Policy.Priority = "high" })
 	confirmForm(t, c, b, s.URL, form)
 	wantRequest(t, f, `name: "vWS08-DC01" failback: "at-once"`)
 }
@@ -262,24 +254,10 @@ func TestSelectedVMsEachGetAResult(t *testing.T) {
 	if got, want := f.done()[before:], []string{"anna starts vWS08-WEB01", "anna stops vWS08-SQL01, hard true"}; !slices.Equal(got, want) {
 		t.Errorf("requests = %q, want %q", got, want)
 	}
-	has(t, b, s.URL+"/wizard?do=vms-start"+strings.Repeat("&vm=a", maxSelectedVMs+1), "select at most 300")
+	has(t, b, s.URL+"/wizard?do=vms-start"+strings.Repeat("&vm=a", 301), "select at most 300")
 }
 
-func TestUsageHistoryHasGapsAndForgetsDeletedVMs(t *testing.T) {
-	var h usageHistory
-	groups, begin := []*apipb.GroupInfo{{Name: "web"}}, time.Unix(6000*60, 0)
-	for _, minute := range []int64{1, 2, 9, 10} {
-		usage := map[string]*apipb.VmUsageInfo{"web": {Use: &apipb.Use{CpuMilli: 100 * minute}}}
-		h.add(begin.Add(time.Duration(minute)*time.Minute), usage, groups)
-	}
-	const want = "M9.5 90.0L10.0 90.0L20.0 80.0M89.5 10.0L90.0 10.0L100.0 0.0"
-	if got := curvePath(h.all["web"].hour, metricCPU, 1000, 6010, 10, 1); got != want {
-		t.Errorf("path = %s, want %s", got, want)
-	}
-	if day := h.all["web"].day; len(day) != 1 || day[0].metrics[metricCPU] != 550 {
-		t.Errorf("samples of the day = %v, want one with the mean, 550", day)
-	}
-	if h.add(begin.Add(time.Hour), nil, nil); len(h.all) > 0 {
-		t.Errorf("history after the VM was deleted = %v, want none", h.all)
-	}
+// tabPath returns the path of a tab of a VM's page.
+func tabPath(name, tab string) string {
+	return "/machine?" + url.Values{"name": {name}, "tab": {tab}}.Encode()
 }

@@ -2,21 +2,20 @@ package console
 
 import (
 	"crypto/rand"
-	"fmt"
 	"net/http"
-	"strings"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
-	"quorate/internal/shell"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
 )
 
 // createCluster is the wizard for servers that are in no cluster. Nobody can sign in there, so it makes no
 // API calls and only shows the commands for root.
-var createCluster = wizard{
-	title: "Create a cluster", intro: "This server is in no cluster. To join an existing cluster, add the server from that cluster.",
-	fields: func(viewRequest, input) ([]field, error) {
-		return []field{
+var createCluster = ui.Wizard{
+	Title: "Create a cluster", Intro: "This server is in no cluster. To join an existing cluster, add the server from that cluster.",
+	Fields: func(ui.Request, ui.Input) ([]ui.Field, error) {
+		return []ui.Field{
 			{Name: "name", Label: "Name", Hint: "Letters, digits and hyphens.", Kind: "text", Must: true},
 			{
 				Name: "address", Label: "Address", Hint: "A free address in the clients' network. It moves to another node if its node fails.",
@@ -29,33 +28,21 @@ var createCluster = wizard{
 			{Name: "portal", Label: "Portal of the SAN", Hint: "Its LUNs become witness and volumes.", Kind: "text"},
 		}, nil
 	},
-	check: func(a viewRequest, in input) (plan, error) {
-		name := in.get("name")
+	OnlyRoot: true,
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		name := in.Get("name")
 		if err := cluster.CheckName("cluster", name); err != nil {
-			return plan{}, err
+			return ui.Plan{}, err
 		}
-		var servers string
-		for _, line := range strings.Split(in.get("nodes"), "\n") {
-			if line = strings.TrimSpace(line); line != "" {
-				servers += " --node " + shell.Quote(line)
-			}
-		}
-		if portal := in.get("portal"); portal != "" {
-			servers += " --portal " + shell.Quote(portal)
-		}
-		address := ""
-		if ip := in.get("address"); ip != "" {
-			address = " --ip " + shell.Quote(ip)
-		}
-		here := " --node " + shell.Quote(a.Node)
-		return plan{
-			Title: a.T("Run this as root on %s", a.Node), Facts: []fact{
-				{a.T("First"), a.T("the servers are tested, and nothing is changed")}, {
-					a.T("Then"), a.T("the cluster is created, and the witness disk is written to"),
-				}, {a.T("Finally"), a.T("you reload this page, and sign in")},
+		servers := ui.Command{}.With("--node", a.Node).WithEach("--node", in.Lines("nodes")).With("--portal", in.Get("portal"))
+		return ui.Plan{
+			Title: a.T("Run this as root on %s", a.Node), Facts: []ui.Fact{
+				{Name: a.T("First"), Text: a.T("the servers are tested, and nothing is changed")}, {
+					Name: a.T("Then"), Text: a.T("the cluster is created, and the witness disk is written to"),
+				}, {Name: a.T("Finally"), Text: a.T("you reload this page, and sign in")},
 			},
-			Command: fmt.Sprintf("clusterctl validate%s%s\nclusterctl create --name %s%s%s%s",
-				here, servers, shell.Quote(name), address, here, servers),
+			Command: ui.Clusterctl("validate").And(servers).
+				Then(ui.Clusterctl("create").With("--name", name).With("--ip", in.Get("address")).And(servers)),
 		}, nil
 	},
 }
@@ -69,17 +56,17 @@ func (c *Console) createPage(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	in := input(r.Form)
-	v := &wizardView{Form: rand.Text(), Intro: createCluster.intro, OnlyRoot: true}
-	p := page{
-		Lang: langOf(r), Node: c.Node, Path: "/create", Still: true, View: v,
+	in := ui.Input(r.Form)
+	v := &ui.WizardView{Form: rand.Text(), Intro: createCluster.Intro, OnlyRoot: true}
+	p := ui.Page{
+		Lang: i18n.LanguageOf(r), Node: c.Node, Path: "/create", Still: true, View: v,
 		Status: &apipb.StatusResponse{Cluster: &apipb.ClusterInfo{Name: c.Node}},
 	}
-	p.Health.Title = p.T(createCluster.title)
-	if err := createCluster.step(viewRequest{ctx: r.Context(), q: r.Form, console: c, page: &p}, v, in,
-		r.Method == http.MethodPost && in.get("step") != "change"); err != nil {
+	p.Health.Title = p.T(createCluster.Title)
+	if err := createCluster.Step(ui.Request{Ctx: r.Context(), Query: r.Form, Page: &p}, v, in,
+		r.Method == http.MethodPost && in.Get("step") != "change"); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	c.render(w, "create.html", p)
+	c.server.Render(w, "create.html", p)
 }

@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"quorate/cluster/console/internal/ui"
 )
 
 // send posts a form and returns the resulting page.
@@ -84,8 +85,8 @@ func TestWizards(t *testing.T) {
 			f := &fake{}
 			c, s := serve(t, f)
 			b := browser(t, c, s, "anna")
-			if status, text := read(t, b, s.URL+"/wizard?do="+test.name); status != http.StatusOK || !strings.Contains(text, `value="check"`) {
-				t.Fatalf("first page of the wizard has status %d, want 200 and a check button:\n%s", status, text)
+			if status, text := read(t, b, s.URL+"/wizard?do="+test.name); status != http.StatusOK || !strings.Contains(text, `name="step"`) {
+				t.Fatalf("first page of the wizard has status %d, want 200 and a button:\n%s", status, text)
 			}
 			give := url.Values{"do": {test.name}, "step": {"check"}}
 			for name, values := range test.give {
@@ -100,7 +101,7 @@ func TestWizards(t *testing.T) {
 				again.Add(m[1], m[2])
 			}
 			send(t, b, s.URL+"/wizard", again)
-			<-c.jobs.of(user{name: "anna"}, again.Get("form")).done
+			<-c.server.Jobs.Of(ui.User{Name: "anna"}, again.Get("form")).Done
 			text = send(t, b, s.URL+"/wizard", again) // the browser sends the same once more
 			if !strings.Contains(strings.ToLower(text), strings.ToLower(test.ends)) || !slices.Equal(f.asked, test.asked) {
 				t.Errorf("last page: want %q and requests %q, got requests %q and:\n%s", test.ends, test.asked, f.asked, text)
@@ -148,33 +149,6 @@ func TestWizardsRefuse(t *testing.T) {
 	}
 	if len(f.asked) > 0 {
 		t.Errorf("requests after refused wizards = %q, want none", f.asked)
-	}
-}
-
-// TestRecords checks that records keep an hour by the minute and a day in steps, and drop stale series.
-func TestRecords(t *testing.T) {
-	var r records
-	info, err := (&fake{}).BalanceShow(t.Context(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	now := time.Unix(1_800_000_000, 0)
-	for i := range 3 * 24 * 60 {
-		r.add(now.Add(time.Duration(i)*time.Minute), info.Msg)
-	}
-	s := r.all["node/WS08R2-S1"]
-	if len(s.hour) != hourSamples || len(s.day) != daySamples {
-		t.Errorf("got %d samples for the hour and %d for the day, want %d and %d", len(s.hour), len(s.day), hourSamples, daySamples)
-	}
-	charts := r.charts(&page{}, "node/WS08R2-S1", 16, 24<<10)
-	if len(charts) != 2 || charts[0].CPUNow != "25\u00a0%" || charts[0].MemoryNow != "50\u00a0%" ||
-		!strings.HasSuffix(charts[0].CPU, "100.0,75.0") {
-		t.Errorf("charts = %+v, want two charts at 25 %% CPU and 50 %% memory", charts)
-	}
-	info.Msg.Nodes[0].Node = "WS08R2-S2"
-	r.add(now.Add(5*24*time.Hour), info.Msg)
-	if r.all["node/WS08R2-S1"] != nil || r.all["node/WS08R2-S2"] == nil {
-		t.Error("want the records of a node that has been gone for a day dropped, and those of another kept")
 	}
 }
 

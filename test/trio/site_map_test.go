@@ -181,9 +181,13 @@ func (f form) endsSession() bool {
 
 // routesInSource returns the paths that the console's code names in its routes and its tables of pages, also those that no link leads to.
 func (c tenants) routesInSource() (paths []string) {
-	files, err := filepath.Glob("../../cluster/console/*.go")
-	c.must(nil, err)
-	route := regexp.MustCompile(`(?:Handle(?:Func)?\("(?:[A-Z]+ )?|\n\t+")(/[a-z/-]*)"[,:]`)
+	var files []string
+	for _, dir := range []string{"", "internal/*/", "internal/pages/*/"} {
+		found, err := filepath.Glob("../../cluster/console/" + dir + "*.go")
+		c.must(nil, err)
+		files = append(files, found...)
+	}
+	route := regexp.MustCompile(`(?:Handle(?:Func)?\("(?:[A-Z]+ )?|\n\t+"|View\{")(/[a-z/-]*)"[,:]`)
 	for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {
 		source, err := os.ReadFile(file)
 		c.must(nil, err)

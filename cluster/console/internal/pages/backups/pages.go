@@ -1,0 +1,339 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/ui"
+	"quorate/internal/quantity"
+)
+
+// backupsPage shows the schedules, the targets, the latest jobs, and how recent the backup of each VM is.
+func backupsPage(a ui.Request) error {
+	vms := ui.Panel{
+		ID: "vms", Title: a.T("VMs"), Columns: a.Headings("VM", "Latest restore point", "Schedules"), Empty: a.T("There are none."),
+		Search: a.T("VM or schedule"),
+	}
+	all := ui.ReadPart(a, &vms, ui.Service.BackupStatus, &apipb.BackupStatusRequest{}).GetMachines()
+	without := 0
+	for _, b := range all {
+		if b.Point == "" && b.RunsAt == "" {
+			without++
+		}
+	}
+	a.Health = a.Worst(a.T("%d of %d VMs have a backup.", len(all)-without, len(all)), "backup")
+	if a.Health.Sign == "well" && without > 0 {
+		a.Health.Sign = "risk"
+	} else if a.Health.Sign == "well" && len(all) > 0 {
+		a.Health.Title = a.T("Every VM has a backup.")
+	}
+	targets, count := targetsPanel(a)
+	if count > 0 {
+		a.OfferButtons(a.Opener("schedule", a.T("Schedule backups")), a.Opener("backup-run", a.T("Back up now")))
+	}
+	if a.ReadsCluster() {
+		a.ShowPanels(schedulesPanel(a), reportPanel(a))
+	}
+	a.ShowPanels(targets, jobsPanel(a))
+	ui.ShowPaged(a, vms, all, func(b *apipb.BackupStanding) []string { return append([]string{b.Machine}, b.Schedules...) },
+		func(b *apipb.BackupStanding) ui.PanelRow { return standingRow(a, b) })
+	return nil
+}
+
+func standingRow(a ui.Request, b *apipb.BackupStanding) ui.PanelRow {
+	latest := ui.PanelCell{AtMs: b.AtMs, Reason: b.Failed}
+	switch {
+	case b.RunsAt != "":
+		latest.Detail = a.T("runs at %s", b.RunsAt)
+	case b.Overdue != "":
+		latest.Detail = a.T("overdue for the schedule %s", b.Overdue)
+	}
+	if b.Point == "" {
+		latest.AtMs, latest.Text = 0, a.T("none")
+	}
+	if b.Overdue != "" || b.Failed != "" {
+		latest.Sign = "risk"
+	}
+	return ui.PanelRow{
+		ID: b.Machine, Cells: []ui.PanelCell{
+			{Text: b.Machine, Link: pointsPath(b.Machine)}, latest, ui.TextCell(strings.Join(b.Schedules, ", ")),
+		},
+	}
+}
+
+func pointsPath(machine string) string { return "/points?name=" + ui.Escape(machine) }
+
+// coverage describes the VMs of a schedule.
+func coverage(p *ui.Page, machines, tags, except []string) string {
+	covered := slices.Clone(machines)
+	for _, tag := range tags {
+		covered = append(covered, p.T("tag %s", tag))
+	}
+	text := cmp.Or(p.SomeOf(covered), p.T("all VMs"))
+	if len(except) > 0 {
+		text = p.T("%s, except %s", text, p.SomeOf(except))
+	}
+	return text
+}
+
+func schedulesPanel(a ui.Request) ui.Panel {
+	p := ui.Panel{
+		ID: "schedules", Title: a.T("Schedules"), Columns: a.Headings("Schedule", "VMs", "Backup target", "Every", "Keep", "Next run"),
+		Empty: a.T("There is no schedule, so no VM is backed up automatically."),
+	}
+	for _, s := range ui.ReadPart(a, &p, ui.Service.BackupScheduleList, &apipb.BackupScheduleListRequest{}).GetSchedules() {
+		every := ui.TextCell(s.Every)
+		if s.Window != "always" {
+			every.Detail = s.Window + " " + s.TimeZone
+		}
+		name := ui.TextCell(s.Name)
+		if s.VerifyEvery != "" {
+			name.Detail = a.T("verified every %s", s.VerifyEvery)
+		}
+		p.Rows = append(p.Rows, ui.PanelRow{
+			ID: s.Name, Cells: []ui.PanelCell{
+				name, ui.TextCell(coverage(a.Page, s.Machines, s.Tags, s.Except)), ui.TextCell(s.Target), every, ui.TextCell(a.Word(s.Keep)),
+				{AtMs: s.NextMs},
+			},
+			Buttons: []ui.Opener{
+				a.Opener("schedule", a.T("Change"), "schedule", s.Name), a.Opener("schedule-remove", a.T("Remove"), "schedule", s.Name),
+			},
+		})
+	}
+	return p
+}
+
+// cachedTargets returns the backup targets, and describes what prevents that. A target that hangs delays no page.
+func cachedTargets(a ui.Request) (targets []*apipb.BackupTargetInfo, faults []string) {
+	found := ui.Cached(a.Server, a.User, "", func(ctx context.Context, api ui.Service) (*apipb.BackupTargetListResponse, error) {
+		return ui.Message(api.BackupTargetList(ctx, connect.NewRequest(&apipb.BackupTargetListRequest{})))
+	})
+	if found.Err != nil {
+		faults = []string{a.T("The backup targets cannot be read: %s", found.Err)}
+	} else if !found.Known {
+		faults = []string{a.T("A backup target has not responded yet.")}
+	}
+	return found.Value.GetTargets(), faults
+}
+
+func targetsPanel(a ui.Request) (p ui.Panel, count int) {
+	p = ui.Panel{
+		ID: "targets", Title: a.T("Backup targets"), Columns: a.Headings("Backup target", "Space", "Limits", "Protection"),
+		Empty: a.T("There is no backup target. Root on a node adds a directory that all nodes share, or an NFS export."),
+		RootOnly: []ui.Fact{
+			{Name: a.T("Add a target:"), Text: "clusterctl backup target add /mnt/backup"},
+			{Name: a.T("Encrypt, hold or archive its restore points:"), Text: "clusterctl backup target set NAME --encrypt-to KEY --hold 30d"},
+		},
+	}
+	targets, faults := cachedTargets(a)
+	p.Faults = faults
+	for _, t := range targets {
+		space := ui.UsageCell(t.Size-t.Free, t.Size)
+		if t.Fault != "" {
+			space = ui.PanelCell{Sign: "bad", Reason: t.Fault}
+		}
+		p.Rows = append(p.Rows, ui.PanelRow{
+			ID: t.Name, Cells: []ui.PanelCell{
+				{Text: t.Name, Detail: t.Directory},
+				space,
+				{Text: a.LimitText(t.Bandwidth), Detail: a.T("%d at once on each node", t.AtOnce)},
+				ui.TextCell(protectionOf(a.Page, t)),
+			},
+			Buttons: []ui.Opener{a.Opener("target", a.T("Change"), "target", t.Name), a.Opener("target-remove", a.T("Remove"), "target", t.Name)},
+		})
+	}
+	return p, len(targets)
+}
+
+func protectionOf(p *ui.Page, t *apipb.BackupTargetInfo) string {
+	var all []string
+	if len(t.EncryptTo) > 0 {
+		all = append(all, p.T("encrypted"))
+	}
+	if t.HoldMs > 0 {
+		all = append(all, p.T("held for %s", p.SpanText(t.HoldMs)))
+	}
+	if t.AppendOnly {
+		all = append(all, p.T("append-only"))
+	}
+	if t.Archive != "" {
+		all = append(all, p.T("archived in %s", t.Archive))
+	}
+	return cmp.Or(strings.Join(all, ", "), p.T("none"))
+}
+
+// maxListedJobs limits the backup jobs on the page of backups.
+const maxListedJobs = 10
+
+func jobsPanel(a ui.Request) ui.Panel {
+	p := ui.Panel{
+		ID: "jobs", Title: a.T("Latest backups"), Columns: a.Headings("VM", "State", "Backup target", "Time"), Empty: a.T("There are none."),
+	}
+	all := ui.ReadPart(a, &p, ui.Service.BackupJobs, &apipb.BackupJobsRequest{}).GetJobs()
+	open := activeJobs(a.Page, all)
+	shown := slices.Clone(open)
+	for _, j := range slices.Backward(all) {
+		if j.State != "running" && j.State != "waiting" {
+			shown = append(shown, backupJob{BackupJobInfo: j})
+		}
+	}
+	for _, j := range shown[:min(maxListedJobs, len(shown))] {
+		state := a.StateCell(j.State, j.Reason)
+		if j.State == "running" && j.Total > 0 {
+			state = ui.UsageCell(j.Read, j.Total)
+		}
+		row := ui.PanelRow{ID: strconv.FormatUint(j.Id, 10), Cells: []ui.PanelCell{
+			a.NameCell(j.Machine), state, {Text: j.Target, Detail: j.Schedule}, {AtMs: cmp.Or(j.EndedMs, j.BegunMs, j.QueuedMs)},
+		}}
+		if j.Cancel.Name != "" && a.OperatesVM(ui.GroupNamed(a.Status, j.Machine).GetTags()) {
+			row.Acts = []ui.Button{j.Cancel}
+		}
+		p.Rows = append(p.Rows, row)
+	}
+	if len(open) > maxListedJobs {
+		p.Notes = []string{a.T("and %d more", len(open)-maxListedJobs) + ": `clusterctl backup jobs`"}
+	}
+	if len(open) > 1 {
+		p.Buttons = []ui.Opener{a.Opener("backups-cancel", a.T("Cancel all"))}
+	}
+	return p
+}
+
+// pointsPage lists the restore points of one VM, or else all VMs that have restore points, also deleted ones.
+func pointsPage(a ui.Request) error {
+	targets, faults := cachedTargets(a)
+	name := a.Query.Get("name")
+	found := &View{Faults: faults}
+	found.readAllPoints(a, name, targets)
+	p := ui.Panel{ID: "points", Faults: found.Faults, Empty: a.T("There are none.")}
+	if found.Reading {
+		p.Faults = append(p.Faults, a.T("A backup target has not responded yet."))
+	}
+	if name == "" {
+		showBackedUpVMs(a, p, found.Points)
+	} else {
+		a.Health = ui.Health{Sign: "well", Title: a.T("Restore points of %s: %d", name, len(found.Points))}
+		if slices.ContainsFunc(found.Points, func(p *apipb.BackupPointInfo) bool { return p.Damage != "" }) {
+			a.Health.Sign = "risk"
+		}
+		if ui.GroupNamed(a.Status, name) == nil {
+			a.Health.Texts = []string{a.T("The cluster has no VM with this name.")}
+		} else if len(targets) > 0 {
+			a.OfferButtons(a.Opener("backup-run", a.T("Back up now"), "name", name))
+		}
+		p.Title, p.Columns = a.T("Restore points"), a.Headings("Time", "Kind", "Backup target", "State")
+		for _, point := range found.Points[:min(maxListedPoints, len(found.Points))] {
+			p.Rows = append(p.Rows, pointRow(a, point))
+		}
+		if more := len(found.Points) - maxListedPoints; more > 0 {
+			p.Notes = []string{a.T("and %d more", more) + ": `" + ui.Clusterctl("backup list", name).String() + "`"}
+		}
+		a.ShowPanels(p)
+	}
+	if slices.ContainsFunc(targets, func(t *apipb.BackupTargetInfo) bool { return t.Archive != "" }) {
+		a.OfferButtons(a.Opener("fetch", a.T("Fetch from the archive"), "name", name))
+	}
+	return nil
+}
+
+// maxListedPoints limits the restore points of one VM on a page.
+const maxListedPoints = 500
+
+func showBackedUpVMs(a ui.Request, p ui.Panel, newestFirst []*apipb.BackupPointInfo) {
+	byVM, exists := map[string][]*apipb.BackupPointInfo{}, map[string]bool{}
+	for _, point := range newestFirst {
+		byVM[point.Machine] = append(byVM[point.Machine], point)
+	}
+	for _, g := range a.Status.Groups {
+		exists[g.Name] = true
+	}
+	a.Health = ui.Health{
+		Sign: "well", Title: a.T("Restore points: %d", len(newestFirst)),
+		Texts: []string{a.T("The list has the VMs that were deleted too. Choose a VM to see its restore points.")},
+	}
+	p.Title, p.Search, p.Columns = a.T("VMs"), a.T("Name"), a.Headings("VM", "Latest restore point", "Restore points", "Stored")
+	ui.ShowPaged(a, p, slices.Sorted(maps.Keys(byVM)), func(name string) []string { return []string{name} }, func(name string) ui.PanelRow {
+		points, stored := byVM[name], int64(0)
+		for _, point := range points {
+			stored += point.Stored
+		}
+		row := ui.PanelRow{
+			ID: name, Cells: []ui.PanelCell{
+				{Text: name, Link: pointsPath(name)}, {AtMs: points[0].AtMs}, ui.NumberCell(len(points)), ui.SizeCell(stored),
+			},
+		}
+		if !exists[name] {
+			row.Cells[0].Detail = a.T("not in this cluster")
+			if i := slices.IndexFunc(points, func(p *apipb.BackupPointInfo) bool { return p.Damage == "" }); i >= 0 {
+				row.Buttons = []ui.Opener{a.Opener("restore-deleted", a.T("Restore"), pointQuery(points[i])...)}
+			}
+		}
+		return row
+	})
+}
+
+func pointQuery(p *apipb.BackupPointInfo) []string {
+	return []string{"name", p.Machine, "point", p.Id, "target", p.Target}
+}
+
+func pointRow(a ui.Request, p *apipb.BackupPointInfo) ui.PanelRow {
+	kind := []string{a.T("incremental"), ui.Unbroken(quantity.Text(p.Stored))}
+	if p.Full {
+		kind[0] = a.T("full")
+	}
+	if p.Encrypted {
+		kind = append(kind, a.T("encrypted"))
+	}
+	state := ui.PanelCell{Text: a.T("not verified"), Reason: p.Warning}
+	if p.Damage != "" {
+		state = ui.PanelCell{Sign: "bad", Text: a.T("damaged"), Reason: p.Damage}
+	} else if p.VerifiedMs > 0 {
+		state.Text = a.T("verified")
+	}
+	row := ui.PanelRow{ID: p.Target + "/" + p.Id, Cells: []ui.PanelCell{
+		{AtMs: p.AtMs}, ui.TextCell(strings.Join(kind, ", ")), {Text: p.Target, Detail: p.Schedule}, state,
+	}}
+	if p.Namesake {
+		row.Cells[0].Detail = a.T("another VM with this name")
+	}
+	row.Buttons, row.Menu = pointButtons(a, p)
+	return row
+}
+
+// pointButtons returns what the user may do with a restore point: the common actions, and those for its menu.
+func pointButtons(a ui.Request, p *apipb.BackupPointInfo) (buttons, menu []ui.Opener) {
+	var all []ui.Opener
+	offer := func(wizard, label string) {
+		if f := a.Opener(wizard, label, pointQuery(p)...); f.Path != "" {
+			all = append(all, f)
+		}
+	}
+	switch {
+	case p.Damage != "":
+	case ui.GroupNamed(a.Status, p.Machine) == nil:
+		offer("restore-deleted", a.T("Restore"))
+	case p.Namesake:
+		offer("restore-copy", a.T("Restore as new"))
+	default:
+		offer("restore", a.T("Restore in place"))
+		offer("restore-copy", a.T("Restore as new"))
+		offer("restore-disk", a.T("Restore one disk"))
+	}
+	if p.Damage == "" {
+		offer("attach", a.T("Get files"))
+	}
+	offer("verify", a.T("Verify"))
+	offer("point-remove", a.T("Delete"))
+	const besideMenu = 2
+	if len(all) <= besideMenu+1 {
+		return all, nil
+	}
+	return all[:besideMenu], all[besideMenu:]
+}

@@ -1,0 +1,270 @@
+package backups
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/backupjob"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+	"quorate/protection/schedule"
+)
+
+// targetOptions offers the backup targets.
+func targetOptions(a ui.Request) (out []ui.Option, err error) {
+	targets, faults := cachedTargets(a)
+	if len(faults) > 0 { // wait for the response that the pages do without
+		res, err := ui.ReadNow(a, ui.Service.BackupTargetList, &apipb.BackupTargetListRequest{})
+		if err != nil {
+			return nil, err
+		}
+		targets = res.Targets
+	}
+	for _, t := range targets {
+		out = append(out, ui.Option{Value: t.Name, Text: t.Name})
+	}
+	if len(out) == 0 {
+		return nil, i18n.Fault("there is no backup target: root on a node adds one with `clusterctl backup target add DIRECTORY`")
+	}
+	return out, nil
+}
+
+// scheduleNamed returns a schedule, or nil if there is none with that name.
+func scheduleNamed(a ui.Request, name string) (*apipb.BackupScheduleInfo, error) {
+	res, err := ui.ReadNow(a, ui.Service.BackupScheduleList, &apipb.BackupScheduleListRequest{})
+	return ui.ItemNamed(res.GetSchedules(), name), err
+}
+
+// setSchedule changes the schedule that the field "schedule" names, or else adds one.
+var setSchedule = ui.Wizard{
+	Title: "Schedule backups", Intro: "The cluster backs up the VMs regularly, and deletes the restore points that are no longer kept.",
+	AtOnce: true, Back: ui.BackTo("/backups"), Fields: scheduleFields, Prepare: prepareSchedule,
+}
+
+func scheduleFields(a ui.Request, in ui.Input) ([]ui.Field, error) {
+	targets, err := targetOptions(a)
+	if err != nil {
+		return nil, err
+	}
+	s, err := scheduleNamed(a, cmp.Or(in.Get("schedule"), "default"))
+	name := ui.SubjectField(in, "schedule")
+	switch {
+	case err != nil:
+		return nil, err
+	case name.Value == "":
+		if name = (ui.Field{Name: "name", Label: "Name", Kind: "text", Must: true}); s == nil {
+			name.Value = "default"
+		}
+		s = &apipb.BackupScheduleInfo{Every: "1d", Keep: "7d,4w,12m"}
+	case s == nil:
+		return nil, i18n.Fault("there is no schedule %q", name.Value)
+	}
+	tags := map[string]bool{}
+	for _, tag := range s.Tags {
+		tags[tag] = true
+	}
+	for _, g := range a.Status.Groups {
+		for _, tag := range g.Tags {
+			tags[tag] = true
+		}
+	}
+	vms := ui.VMOptions(a.Status)
+	return []ui.Field{
+		name, ui.Choose(ui.Field{Name: "target", Label: "Backup target", Value: s.Target}, targets...),
+		{Name: "every", Label: "Every", Hint: "The time between two backups, as in 1d or 6h.", Kind: "text", Must: true, Value: s.Every},
+		{
+			Name: "keep", Label: "Keep", Kind: "text", Value: s.Keep, Must: true,
+			Hint: "7d,4w,12m keeps a restore point of each of the last 7 days, 4 weeks and 12 months. The word all keeps every one.",
+		},
+		{
+			Name: "window", Label: "Window", Kind: "text", Value: strings.TrimSuffix(s.Window, "always"),
+			Hint: "Backups begin between these times, as in 22:00-05:00. Empty: at any time, and the first one now.",
+		},
+		{Name: "zone", Label: "Time zone", Hint: "Of the window, as in Europe/Berlin. Empty: UTC.", Kind: "text", Value: s.TimeZone},
+		{
+			Name: "machines", Label: "VMs", Kind: "several", Options: vms, Values: s.Machines,
+			Hint: "If you select no VM and no tag, all VMs are backed up, also those that are added later.",
+		},
+		{Name: "tags", Label: "VMs with a tag", Kind: "several", Options: ui.NameOptions(slices.Sorted(maps.Keys(tags))), Values: s.Tags},
+		{
+			Name: "verify-every", Label: "Verify every", Kind: "text", Value: s.VerifyEvery,
+			Hint: "How often a restore point of each VM is read back and checked, as in 7d. Empty: never.",
+		},
+		ui.Tick(ui.Field{Name: "verify-boot", Label: "Also start a copy without networks, to see that it boots"}, s.VerifyBoot),
+		{
+			Name: "verify-expect", Label: "Text that shows a successful boot", Kind: "text", Value: s.VerifyExpect, Advanced: true,
+			Hint: "On the serial console, as in login:. Empty: the guest agent must respond.",
+		},
+		{Name: "except", Label: "Except", Kind: "several", Options: vms, Values: s.Except, Advanced: true},
+	}, nil
+}
+
+func prepareSchedule(a ui.Request, in ui.Input) (ui.Plan, error) {
+	r := &apipb.BackupScheduleSetRequest{
+		Name: cmp.Or(in.Get("schedule"), in.Get("name")), Target: in.Get("target"),
+		Machines: in.All("machines"), Tags: in.All("tags"), Except: in.All("except"), Every: new(in.Get("every")), Keep: new(in.Get("keep")),
+		Window: new(cmp.Or(in.Get("window"), "always")), TimeZone: new(cmp.Or(in.Get("zone"), "UTC")),
+	}
+	r.All = len(r.Machines)+len(r.Tags) == 0
+	_, badEvery := schedule.ParseEvery(*r.Every)
+	_, badKeep := schedule.ParseKeep(*r.Keep)
+	_, badWindow := schedule.ParseWindow(*r.Window)
+	old, err := scheduleNamed(a, r.Name)
+	switch err = cmp.Or(badEvery, badKeep, badWindow, err); {
+	case err != nil:
+		return ui.Plan{}, err
+	case old != nil && in.Get("schedule") == "":
+		return ui.Plan{}, i18n.Fault("there is a schedule %q already: choose another name", r.Name)
+	case len(r.Machines) > 0 && len(r.Except) > 0:
+		return ui.Plan{}, i18n.Fault("select either VMs or exceptions, not both")
+	case !strings.EqualFold(*r.TimeZone, "UTC") && backupjob.Zone(*r.TimeZone) == nil:
+		return ui.Plan{}, i18n.Fault("%q is not a time zone: write it as in Europe/Berlin or UTC", *r.TimeZone)
+	}
+	verification, err := readVerification(in, r, old)
+	return ui.Plan{
+		Title: a.T("Save the schedule %s?", r.Name), Facts: []ui.Fact{{Name: a.T("VMs"), Text: coverage(a.Page, r.Machines, r.Tags, r.Except)}},
+		Command: ui.Clusterctl("backup schedule").With("--name", r.Name).With("--target", r.Target).With("--every", *r.Every).
+			With("--keep", *r.Keep).With("--window", *r.Window).With("--time-zone", *r.TimeZone).When(r.All, "--all").
+			WithList("--machines", r.Machines, "").WithEach("--tag", r.Tags).WithList("--except", r.Except, "").And(verification),
+		Run: ui.Calling(ui.Service.BackupScheduleSet, r, i18n.Say("The schedule %s was saved.", r.Name)),
+	}, err
+}
+
+// readVerification adds to a request how the schedule verifies, and returns the flags for that.
+func readVerification(in ui.Input, r *apipb.BackupScheduleSetRequest, old *apipb.BackupScheduleInfo) (flags ui.Command, err error) {
+	every, boot := in.Get("verify-every"), in.Ticked("verify-boot")
+	switch {
+	case every == "" && boot:
+		return nil, i18n.Fault("say how often the restore points are verified, as in 7d")
+	case every == "" && old.GetVerifyEvery() == "":
+		return nil, nil
+	case every == "":
+		r.VerifyEvery = new("never")
+		return flags.With("--verify-every", "never"), nil
+	}
+	r.VerifyEvery, r.VerifyBoot, r.VerifyExpect = &every, &boot, new("")
+	flags = flags.With("--verify-every", every).WithSwitch("--verify-boot", boot)
+	if expect := in.Get("verify-expect"); boot && expect != old.GetVerifyExpect() {
+		flags = flags.WithValue("--verify-expect", expect)
+	}
+	if boot {
+		*r.VerifyExpect = in.Get("verify-expect")
+	}
+	_, err = schedule.ParseEvery(every)
+	return flags, err
+}
+
+var removeSchedule = ui.Wizard{
+	Title: "Remove a schedule", Intro: "Its restore points are kept until you delete them.",
+	Back: ui.BackTo("/backups"), Fields: ui.Carrying("schedule"),
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		s, err := scheduleNamed(a, in.Get("schedule"))
+		if s == nil {
+			return ui.Plan{}, cmp.Or(err, i18n.Fault("there is no schedule %q", in.Get("schedule")))
+		}
+		return ui.Plan{
+			Title:   a.T("Remove the schedule %s?", s.Name),
+			Facts:   []ui.Fact{{Name: a.T("VMs"), Text: coverage(a.Page, s.Machines, s.Tags, s.Except)}},
+			Command: ui.Clusterctl("backup schedule remove", s.Name),
+			Run: ui.Calling(ui.Service.BackupScheduleRemove, &apipb.BackupScheduleRemoveRequest{Name: s.Name},
+				i18n.Say("%s was removed.", s.Name)),
+		}, nil
+	},
+}
+
+func targetNamed(a ui.Request, name string) (*apipb.BackupTargetInfo, error) {
+	res, err := ui.ReadNow(a, ui.Service.BackupTargetList, &apipb.BackupTargetListRequest{})
+	if t := ui.ItemNamed(res.GetTargets(), name); t != nil {
+		return t, nil
+	}
+	return nil, cmp.Or(err, i18n.Fault("there is no backup target %q", name))
+}
+
+var setTarget = ui.Wizard{
+	Title: "Change a backup target", Intro: "The limits protect the network and the target's disks.",
+	AtOnce: true, Back: ui.BackTo("/backups"),
+	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
+		t, err := targetNamed(a, in.Get("target"))
+		return []ui.Field{
+			ui.SubjectField(in, "target"),
+			ui.RateField(ui.Field{Name: "bandwidth", Label: "Bandwidth of each backup"}, t.GetBandwidth()),
+			{Name: "at-once", Label: "Backups at once on a node", Kind: "number", Min: 1, Must: true, Value: fmt.Sprint(t.GetAtOnce())},
+			ui.Tick(ui.Field{Name: "compress", Label: "Compress new restore points", Hint: "Not for storage that deduplicates."}, t.GetCompress()),
+		}, err
+	},
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		name := in.Get("target")
+		set := &apipb.BackupTargetSettings{Bandwidth: new(in.Rate("bandwidth")), AtOnce: new(uint32(in.Number("at-once")))}
+		t, err := targetNamed(a, name)
+		if on := in.Ticked("compress"); on != t.GetCompress() {
+			set.Compress = &on
+		}
+		return ui.Plan{
+			Title: a.T("Change %s?", name),
+			Command: ui.Clusterctl("backup target set", name).With("--bandwidth", ui.RateValue(*set.Bandwidth)).
+				With("--at-once", fmt.Sprint(*set.AtOnce)).When(set.Compress != nil, fmt.Sprint("--compress=", set.GetCompress())),
+			Run: ui.Calling(ui.Service.BackupTargetSet, &apipb.BackupTargetSetRequest{Name: name, Settings: set}, i18n.Say("%s was changed.", name)),
+		}, err
+	},
+}
+
+var removeTarget = ui.Wizard{
+	Title: "Remove a backup target", Intro: "Its restore points stay in its directory. Only root on a node can add the target again.",
+	Back: ui.BackTo("/backups"), Fields: ui.Carrying("target"),
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		t, err := targetNamed(a, in.Get("target"))
+		if err != nil {
+			return ui.Plan{}, err
+		}
+		return ui.Plan{
+			Title: a.T("Remove the backup target %s?", t.Name), Facts: []ui.Fact{{Name: a.T("Directory"), Text: t.Directory}},
+			Command: ui.Clusterctl("backup target remove", t.Name),
+			Run:     ui.Calling(ui.Service.BackupTargetRemove, &apipb.BackupTargetRemoveRequest{Name: t.Name}, i18n.Say("%s was removed.", t.Name)),
+		}, nil
+	},
+}
+
+var runBackups = ui.Wizard{
+	Title: "Back up now", Intro: "No schedule deletes these restore points.",
+	Operators: true, ByTag: true, AtOnce: true, Back: ui.BackTo("/backups"),
+	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
+		targets, err := targetOptions(a)
+		fields := []ui.Field{ui.Choose(ui.Field{Name: "target", Label: "Backup target"}, targets...)}
+		if a.Operates() {
+			fields = append(fields, ui.Field{Name: "all", Label: "All VMs", Kind: "tick"})
+		}
+		return append(fields, ui.Field{Name: "name", Label: "VMs", Kind: "several", Options: ui.VMOptions(a.Status)}), err
+	},
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		r := &apipb.BackupRunRequest{Target: in.Get("target"), All: in.Ticked("all")}
+		if !r.All {
+			if r.Machines = in.All("name"); len(r.Machines) == 0 {
+				return ui.Plan{}, i18n.Fault("select at least one VM")
+			}
+		}
+		return ui.Plan{
+			Title:   a.T("Back up %s?", coverage(a.Page, r.Machines, nil, nil)),
+			Command: ui.Clusterctl("backup run", r.Machines...).When(r.All, "--all").With("--target", r.Target),
+			Run: ui.Reporting(ui.Service.BackupRun, r, func(res *apipb.BackupJobsResponse) ui.Outcome {
+				return ui.Outcome{Text: i18n.Say("Backups queued: %d.", len(res.Jobs))}
+			}),
+		}, nil
+	},
+}
+
+var cancelBackups = ui.Wizard{
+	Title: "Cancel all backups", Intro: "The running and the waiting backups end without a restore point.",
+	Operators: true, Back: ui.BackTo("/backups"),
+	Prepare: func(a ui.Request, _ ui.Input) (ui.Plan, error) {
+		return ui.Plan{
+			Title: a.T("Stop all backups?"), Command: ui.Clusterctl("backup cancel --all"),
+			Run: ui.Reporting(ui.Service.BackupCancel, &apipb.BackupCancelRequest{All: true}, func(res *apipb.BackupCancelResponse) ui.Outcome {
+				return ui.Outcome{Text: i18n.Say("Backups cancelled: %d.", res.Cancelled)}
+			}),
+		}, nil
+	},
+}

@@ -1,0 +1,211 @@
+package configuration
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+)
+
+// clusterSettingsPage shows the settings of the cluster as a whole.
+func clusterSettingsPage(a ui.Request) error {
+	c := a.Status.Cluster
+	a.Health = a.Worst(a.T("The settings of %s", c.Name), "quorum", "witness")
+	general := ui.Panel{
+		ID: "cluster", Title: a.T("Cluster"), Buttons: []ui.Opener{a.Opener("cluster", a.T("Change"))},
+		Facts: []ui.PanelFact{
+			{Name: a.T("Name"), Value: ui.TextCell(c.Name)},
+			{Name: a.T("Address"), Value: ui.TextCell(cmp.Or(c.Address, a.T("none")))},
+			{Name: a.T("Sensitivity"), Value: ui.PanelCell{Text: a.Word(a.Status.Profile.GetName()), Detail: leaseText(a.Page)}},
+			{Name: a.T("Database format"), Value: ui.PanelCell{Text: fmt.Sprint(c.Format), Reason: strings.Join(c.FormatWaits, "; ")}},
+		},
+		RootOnly: []ui.Fact{
+			{Name: a.T("Save these settings to a file:"), Text: "clusterctl cluster backup FILE"},
+			{Name: a.T("Restore them:"), Text: "clusterctl cluster restore FILE"},
+			{Name: a.T("Collect the logs of all nodes:"), Text: "clusterctl log collect FILE"},
+			{Name: a.T("Dissolve the cluster:"), Text: "clusterctl cluster destroy"},
+		},
+	}
+	if c.FormatReachable > c.Format {
+		a.OfferButtons(a.Opener("upgrade", a.T("Upgrade the database")))
+	}
+	a.ShowPanels(general, quorumPanel(a), cpuModelPanel(a), trustPanel(a))
+	return nil
+}
+
+func leaseText(p *ui.Page) string {
+	if ms := p.Status.Profile.GetLeaseMs(); ms > 0 {
+		return p.T("a node may be silent for %s", p.SpanText(ms))
+	}
+	return ""
+}
+
+func quorumPanel(a ui.Request) ui.Panel {
+	q := a.Status.Quorum
+	p := ui.Panel{
+		ID: "quorum", Title: a.T("Quorum"), Buttons: []ui.Opener{a.Opener("quorum", a.T("Change"))},
+		Columns: a.Headings("Name", "Has a vote", "State"),
+		Facts: []ui.PanelFact{
+			{Name: a.T("Mode"), Value: ui.TextCell(q.GetMode())},
+			{Name: a.T("Votes"), Value: ui.PanelCell{
+				Text: a.T("%d of %d votes are present, and %d are needed.", q.GetHave(), q.GetTotal(), q.GetNeeded()), Detail: a.Margin(),
+			}},
+			{Name: a.T("Leader"), Value: a.NameCell(q.GetLeader())},
+		},
+		RootOnly: []ui.Fact{{Name: a.T("Continue without the nodes that are permanently lost:"), Text: "clusterctl quorum force"}},
+	}
+	for _, v := range q.GetVotes() {
+		state := ui.TextCell(a.T("is there"))
+		if !v.Here {
+			state = ui.PanelCell{Sign: "bad", Text: a.T("is missing")}
+		}
+		name := a.NameCell(v.Name)
+		name.Detail = v.Site
+		p.Rows = append(p.Rows, ui.PanelRow{ID: v.Name, Cells: []ui.PanelCell{name, {Text: a.YesIf(v.Vote), Reason: v.Why}, state}})
+	}
+	return p
+}
+
+func cpuModelPanel(a ui.Request) ui.Panel {
+	p := ui.Panel{ID: "cpu", Title: a.T("CPU model of VMs"), Columns: a.Headings("Node", "CPU", "Best model")}
+	res := ui.ReadPart(a, &p, ui.Service.ClusterCpu, &apipb.ClusterCpuRequest{})
+	if res == nil {
+		return p
+	}
+	model := ui.TextCell(res.Model)
+	if res.Auto {
+		model.Detail = a.T("the best that all nodes support")
+	}
+	var waiting []string
+	for _, m := range res.Machines {
+		if m.Waits {
+			waiting = append(waiting, m.Name)
+		}
+	}
+	p.Buttons = []ui.Opener{a.Opener("cpu-model", a.T("Change"))}
+	p.Facts = []ui.PanelFact{
+		{Name: a.T("Model"), Value: model},
+		{Name: a.T("All nodes support"), Value: ui.PanelCell{Text: res.Baseline, Reason: res.WhyNone}},
+		{Name: a.T("Get it at their next start"), Value: ui.TextCell(a.SomeOf(waiting))},
+	}
+	for _, n := range res.Nodes {
+		best := ui.TextCell(n.Most)
+		if len(n.LacksOfSet) > 0 {
+			best.Sign, best.Detail = "risk", a.T("lacks %s", a.SomeOf(n.LacksOfSet))
+		}
+		p.Rows = append(p.Rows, ui.PanelRow{
+			ID: n.Name, Cells: []ui.PanelCell{a.NameCell(n.Name), {Text: n.Processor, Detail: n.Accelerator}, best},
+		})
+	}
+	return p
+}
+
+func trustPanel(a ui.Request) ui.Panel {
+	p := ui.Panel{
+		ID: "trust", Title: a.T("Certificate authority"), RootOnly: []ui.Fact{{Name: a.T("Replace it:"), Text: "clusterctl trust rotate"}},
+	}
+	res := ui.ReadPart(a, &p, ui.Service.TrustShow, &apipb.TrustShowRequest{})
+	for _, ca := range res.GetAuthorities() {
+		name := a.T("Trusted since")
+		if ca.Shown {
+			name = a.T("In use since")
+		}
+		p.Facts = append(p.Facts, ui.PanelFact{Name: name, Value: ui.PanelCell{AtMs: ca.SinceMs, Detail: "SHA-256 " + ca.Fingerprint}})
+	}
+	var signers []string
+	for _, n := range res.GetNodes() {
+		if n.Signs {
+			signers = append(signers, n.Name)
+		}
+		if n.Fault != "" {
+			p.Facts = append(p.Facts, ui.PanelFact{Name: n.Name, Value: ui.PanelCell{Sign: "risk", Reason: n.Fault}})
+		}
+	}
+	p.Facts = append(p.Facts, ui.PanelFact{Name: a.T("Nodes with its key"), Value: ui.TextCell(a.SomeOf(signers))},
+		ui.PanelFact{Name: a.T("Waits"), Value: ui.PanelCell{Reason: strings.Join(res.GetWaits(), "; ")}})
+	return p
+}
+
+var setCluster = ui.Wizard{
+	Title: "Change the cluster", Intro: "If you change the address, open the console at the new one afterwards.", Back: ui.BackTo("/settings"),
+	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
+		return []ui.Field{
+			{Name: "name", Label: "Name", Kind: "text", Must: true, Value: a.Status.Cluster.Name},
+			{Name: "ip", Label: "Address", Hint: "One of the nodes has it. Empty: none.", Kind: "text", Value: a.Status.Cluster.Address},
+			{
+				Name: "sensitivity", Label: "Sensitivity", Hint: "How soon a silent node is declared failed.", Kind: "choice",
+				Options: append([]ui.Option{{Text: a.T("as it is")}}, a.WordOptions("fast", "normal", "wan")...),
+			},
+		}, nil
+	},
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		c, r := a.Status.Cluster, &apipb.ClusterSetRequest{Sensitivity: in.Get("sensitivity")}
+		var commands ui.Command
+		ip := ""
+		if in.Get("ip") != c.Address {
+			r.Ip, ip = new(in.Get("ip")), cmp.Or(in.Get("ip"), "none")
+		}
+		if ip+r.Sensitivity != "" {
+			commands = ui.Clusterctl("cluster set").With("--ip", ip).With("--sensitivity", r.Sensitivity)
+		}
+		if in.Get("name") != c.Name {
+			r.Name = in.Get("name")
+			commands = commands.Then(ui.Clusterctl("cluster rename", r.Name))
+		}
+		if len(commands) == 0 {
+			return ui.Plan{}, ui.ErrNoChange
+		}
+		return ui.Plan{
+			Title: a.T("Change %s?", c.Name), Command: commands, Run: ui.Calling(ui.Service.ClusterSet, r, ui.SettingsChanged),
+			Facts: []ui.Fact{
+				{Name: a.T("Name"), Text: r.Name}, {Name: a.T("Address"), Text: ip}, {Name: a.T("Sensitivity"), Text: a.Word(r.Sensitivity)},
+			},
+		}, nil
+	},
+}
+
+var setClusterCPU = ui.Wizard{
+	Title: "CPU model of VMs", Intro: "A VM gets the model at its next start, and can migrate only to nodes that support it.",
+	AtOnce: true, Back: ui.BackTo("/settings"),
+	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
+		res, err := ui.ReadNow(a, ui.Service.ClusterCpu, &apipb.ClusterCpuRequest{})
+		models, current := []ui.Option{{Value: "auto", Text: a.T("the best that all nodes support")}}, "auto"
+		if res.GetSet() && !res.Auto {
+			current = res.Model
+		}
+		for _, m := range append(res.GetModels(), "host", current) {
+			if !(ui.Field{Options: models}).Offers(m) {
+				models = append(models, ui.Option{Value: m, Text: m})
+			}
+		}
+		return []ui.Field{
+			ui.Choose(ui.Field{Name: "model", Label: "Model", Value: current}, models...),
+			{Name: "force", Label: "Even if a node does not support it", Kind: "tick"},
+		}, err
+	},
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		r := &apipb.ClusterCpuSetRequest{Model: in.Get("model"), Force: in.Ticked("force")}
+		return ui.Plan{
+			Title: a.T("Use %s?", r.Model), Command: ui.Clusterctl("cluster cpu set", r.Model).When(r.Force, "--force"),
+			Run: ui.Calling(ui.Service.ClusterCpuSet, r, ui.SettingsChanged),
+		}, nil
+	},
+}
+
+var upgradeCluster = ui.Wizard{
+	Title: "Upgrade the database", Intro: "The features of the installed version become available.", Back: ui.BackTo("/settings"),
+	Prepare: func(a ui.Request, _ ui.Input) (ui.Plan, error) {
+		c := a.Status.Cluster
+		if c.FormatReachable <= c.Format {
+			return ui.Plan{}, i18n.Fault("the database has the newest format that all nodes support")
+		}
+		return ui.Plan{
+			Title:   a.T("Raise the format from %d to %d?", c.Format, c.FormatReachable),
+			Warning: a.T("Afterwards no node can go back to an earlier version."), Command: ui.Clusterctl("cluster upgrade"),
+			Run: ui.Calling(ui.Service.ClusterUpgrade, &apipb.ClusterUpgradeRequest{}, i18n.Say("The database was upgraded.")),
+		}, nil
+	},
+}

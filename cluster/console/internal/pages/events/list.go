@@ -1,0 +1,47 @@
+package events
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/ui"
+)
+
+type eventsView struct {
+	Levels   map[string]bool
+	Subject  string
+	Text     string
+	Subjects []string
+	ui.List[*apipb.Event]
+}
+
+func events(a ui.Request) error {
+	v := &eventsView{Levels: map[string]bool{}, Subject: a.Query.Get("subject"), Text: a.Query.Get("text")}
+	levels := a.Query["level"]
+	if len(levels) == 0 {
+		levels = []string{"error", "warning", "info"}
+	}
+	for _, l := range levels {
+		v.Levels[l] = true
+	}
+	subjects, bad, wanted := map[string]bool{}, 0, strings.ToLower(strings.TrimSpace(v.Text))
+	all, err := a.Latest(func(e *apipb.Event) bool {
+		if subjects[e.Subject] = true; e.Level == "error" {
+			bad++
+		}
+		return v.Levels[e.Level] && (v.Subject == "" || e.Subject == v.Subject) &&
+			(strings.Contains(strings.ToLower(e.Text), wanted) || strings.Contains(strings.ToLower(a.EventSentence(e)), wanted))
+	})
+	delete(subjects, "")
+	v.Subjects = slices.Sorted(maps.Keys(subjects))
+	v.List = ui.Listed(a, all, func(e *apipb.Event) []string { return []string{e.Text} })
+	a.Health = ui.Health{Sign: "well", Title: a.T("%d events", v.Found)}
+	if bad > 0 {
+		a.Health.Texts = []string{a.T("%d of all events are errors.", bad)}
+	}
+	a.Offer("note")
+	a.View = v
+	return err
+}

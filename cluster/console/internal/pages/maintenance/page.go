@@ -1,0 +1,144 @@
+package maintenance
+
+import (
+	"fmt"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/pages/nodes"
+	"quorate/cluster/console/internal/ui"
+)
+
+// maintenancePage has the actions that affect the whole cluster: disarming, a shutdown, and rolling updates.
+func maintenancePage(a ui.Request) error {
+	a.Health = a.Worst(a.T("No maintenance is in progress."), "disarmed", "shutdown", "update")
+	if a.Health.Sign == "well" && a.Status.Update != nil {
+		a.Health = ui.Health{Sign: "busy", Title: a.T("An update is in progress.")}
+	}
+	a.Offer("drain", "validate")
+	a.ShowPanels(disarmPanel(a), shutdownPanel(a), updatePanel(a), failurePanel(a))
+	return nil
+}
+
+func disarmPanel(a ui.Request) ui.Panel {
+	p := ui.Panel{ID: "disarm", Title: a.T("Automatic actions")}
+	if d := a.Status.Disarmed; d != nil {
+		p.Buttons = []ui.Opener{a.Opener("arm", a.T("Arm the cluster")), a.Opener("disarm", a.T("Change the time"))}
+		p.Facts = []ui.PanelFact{
+			{Name: a.T("Disarmed since"), Value: ui.PanelCell{AtMs: d.SinceMs}},
+			{Name: a.T("Left"), Value: ui.TextCell(a.SpanText(d.LeftMs))},
+			{Name: a.T("Reason"), Value: ui.TextCell(d.Why)},
+		}
+		return p
+	}
+	p.Buttons = []ui.Opener{a.Opener("disarm", a.T("Disarm the cluster"))}
+	p.Empty = a.T("The cluster is armed: it restarts, migrates and fences by itself. Disarm it while you work on switches or on the SAN.")
+	return p
+}
+
+func shutdownPanel(a ui.Request) ui.Panel {
+	p := ui.Panel{ID: "shutdown", Title: a.T("Shutdown of the cluster")}
+	if s := a.Status.Shutdown; s != nil {
+		p.Buttons = []ui.Opener{a.Opener("shutdown-cancel", a.T("Start everything again"))}
+		p.Facts = []ui.PanelFact{
+			{Name: a.T("Started"), Value: ui.PanelCell{AtMs: s.SinceMs}},
+			{Name: a.T("Reason"), Value: ui.TextCell(s.Why)},
+			{Name: a.T("Still running"), Value: ui.TextCell(a.SomeOf(s.Running))},
+			{Name: a.T("Saved"), Value: ui.TextCell(a.SomeOf(s.Saved))},
+			{Name: a.T("Stopped"), Value: ui.TextCell(a.SomeOf(s.Stopped))},
+			{Name: a.T("Nodes that have not restarted"), Value: ui.TextCell(a.SomeOf(s.Awaited))},
+		}
+		return p
+	}
+	p.Buttons = []ui.Opener{a.Opener("shutdown", a.T("Shut the cluster down"))}
+	p.Notes = []string{a.T("Before a power failure, the cluster saves or stops all VMs. They start again when the servers have restarted.")}
+	if res := ui.ReadPart(a, &p, ui.Service.ShutdownPlan, &apipb.ShutdownPlanRequest{}); res != nil {
+		for _, f := range shutdownFacts(a.Page, res) {
+			p.Facts = append(p.Facts, ui.PanelFact{Name: f.Name, Value: ui.TextCell(f.Text)})
+		}
+	}
+	return p
+}
+
+func shutdownFacts(p *ui.Page, res *apipb.ShutdownPlanResponse) []ui.Fact {
+	facts := []ui.Fact{{Name: p.T("Expected duration"), Text: p.T("%s, at most %s", p.SpanText(res.EstimateMs), p.SpanText(res.LongestMs))}}
+	for i, wave := range res.Waves {
+		if len(wave.Saved) > 0 {
+			facts = append(facts, ui.Fact{Name: p.T("Step %d saves", i+1), Text: p.SomeOf(wave.Saved)})
+		}
+		if len(wave.Stopped) > 0 {
+			facts = append(facts, ui.Fact{Name: p.T("Step %d stops", i+1), Text: p.SomeOf(wave.Stopped)})
+		}
+	}
+	return facts
+}
+
+// updateWords describes the states of an update and the steps of its nodes.
+var updateWords = map[string]i18n.Phrase{
+	"goes on": i18n.Say("in progress"), "stopped": i18n.Say("has stopped"), "waits": i18n.Say("waits"), "drain": i18n.Say("is being drained"),
+	"command": i18n.Say("runs the command"), "well": i18n.Say("has yet to become healthy"), "return": i18n.Say("gets its VMs back"),
+}
+
+func updateWord(p *ui.Page, word string) string {
+	if text, is := updateWords[word]; is {
+		return text.In(p.Lang)
+	}
+	return p.Word(word)
+}
+
+func updatePanel(a ui.Request) ui.Panel {
+	p := ui.Panel{
+		ID: "update", Title: a.T("Rolling update"), Columns: a.Headings("Node", "State", "Time"),
+		Empty:    a.T("An update drains one node after another, and runs a command on it."),
+		RootOnly: []ui.Fact{{Name: a.T("Start an update:"), Text: "clusterctl update run 'apt-get -y upgrade'"}},
+	}
+	u := ui.ReadPart(a, &p, ui.Service.UpdateShow, &apipb.UpdateShowRequest{})
+	if u.GetId() == 0 {
+		return p
+	}
+	state := ui.PanelCell{Text: updateWord(a.Page, u.State), Reason: u.Why + u.Waits}
+	if u.State == "stopped" {
+		state.Sign, state.Reason = "risk", u.Why
+		p.RootOnly = []ui.Fact{{Name: a.T("Continue the update:"), Text: "clusterctl update run --resume"}}
+	}
+	if u.State == "stopped" || u.State == "goes on" {
+		p.Buttons = []ui.Opener{a.Opener("update-cancel", a.T("Cancel the update"))}
+	}
+	p.Facts = []ui.PanelFact{
+		{Name: a.T("State"), Value: state},
+		{Name: a.T("Command"), Value: ui.TextCell(u.Command)},
+		{Name: a.T("Started"), Value: ui.PanelCell{AtMs: u.SinceMs}},
+	}
+	for _, n := range u.Nodes {
+		step := ui.TextCell(updateWord(a.Page, n.Step))
+		if n.Exit != 0 {
+			step.Sign, step.Detail = "risk", fmt.Sprint(a.T("exit status %d", n.Exit), ": ", n.Output)
+		}
+		p.Rows = append(p.Rows, ui.PanelRow{ID: n.Node, Cells: []ui.PanelCell{a.NameCell(n.Node), step, {AtMs: n.SinceMs}}})
+	}
+	return p
+}
+
+func failurePanel(a ui.Request) ui.Panel {
+	return ui.Panel{
+		ID: "failure", Title: a.T("What if several nodes failed?"), Empty: a.T("See where everything would run. Nothing is changed."),
+		Links: []ui.Link{{Path: "/what-if", Text: a.T("Choose the nodes")}},
+	}
+}
+
+type whatIfView struct {
+	Nodes   ui.Field
+	Plan    *apipb.PlanResponse
+	Command string
+}
+
+// whatIfPage shows the effect of the failure of the chosen nodes.
+func whatIfPage(a ui.Request) error {
+	lost := a.Query["node"]
+	v := &whatIfView{Nodes: ui.Field{Name: "node", Kind: "several", Options: ui.NodeOptions(a.Status), Values: lost}}
+	a.Health, a.View = ui.Health{Sign: "well", Title: a.T("What if several nodes failed?")}, v
+	if len(lost) > 0 && !a.Status.Stale {
+		v.Plan, v.Command = nodes.FailurePlan(a, lost...), ui.Clusterctl("plan").WithEach("--kill", lost).String()
+	}
+	return nil
+}

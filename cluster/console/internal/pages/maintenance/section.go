@@ -1,0 +1,28 @@
+// Package maintenance has the pages and forms of the web console for disarming, shutdown, rolling updates and validation.
+package maintenance
+
+import (
+	"embed"
+
+	"quorate/cluster/console/internal/ui"
+)
+
+//go:embed *.html
+var templates embed.FS
+
+// Section lists what the package adds to the console.
+var Section = ui.Section{
+	Views: map[string]ui.View{
+		"/maintenance": {Build: maintenancePage},
+		"/what-if":     {File: "what_if.html", Build: whatIfPage},
+	},
+	Wizards: map[string]ui.Wizard{
+		"validate":        validateCluster,
+		"disarm":          disarmCluster,
+		"arm":             armCluster,
+		"shutdown":        shutDownCluster,
+		"shutdown-cancel": cancelShutdown,
+		"update-cancel":   cancelUpdate,
+	},
+	Templates: templates,
+}

@@ -1,0 +1,122 @@
+package media
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+	"quorate/internal/quantity"
+)
+
+type mediaView struct {
+	ui.List[mediaRow]
+	Notes   []string // places that cannot be read
+	Changes bool     // the user may upload and remove images
+	Volumes []ui.Option
+	Uploads []*apipb.UploadInfo // unfinished ones
+}
+
+type mediaRow struct {
+	*apipb.MediumInfo
+	// Links lead to the wizards that use or remove the image.
+	Links []ui.Link
+}
+
+func mediaPage(a ui.Request) error {
+	res, err := ui.Message(a.API.MediaList(a.Ctx, connect.NewRequest(&apipb.MediaListRequest{})))
+	if err != nil {
+		return err
+	}
+	v := &mediaView{Notes: res.Notes, Changes: a.Administers() && !a.Status.Stale, Volumes: ui.VolumesOf(a)}
+	rows := make([]mediaRow, len(res.Media))
+	for i, m := range res.Media {
+		rows[i].MediumInfo = m
+	}
+	v.List = ui.Listed(a, rows, func(m mediaRow) []string { return append([]string{m.Name, m.Kind, m.Volume}, m.Machines...) })
+	for i, m := range v.Rows {
+		name, links := ui.Escape(libraryName(res.Media, m.MediumInfo)), &v.Rows[i].Links
+		if IsISO(m.Kind) && a.AdministersSomeVM() && !a.Status.Stale {
+			*links = append(*links, ui.Link{Path: "/wizard?do=machine&iso=" + name, Text: a.T("New VM")})
+		}
+		if IsImportable(m.Kind) && v.Changes {
+			*links = append(*links, ui.Link{Path: "/wizard?do=import&files=" + name, Text: a.T("Import")})
+		}
+		if len(m.Machines) == 0 && v.Changes {
+			*links = append(*links, ui.Link{Path: "/wizard?do=media-remove&path=" + ui.Escape(m.Path), Text: a.T("Delete")})
+		}
+	}
+	if v.Changes {
+		if v.Uploads, err = unfinishedUploads(a); err != nil {
+			v.Notes = append(v.Notes, i18n.ErrorText(a.Lang, err))
+		}
+	}
+	a.Health, a.View = ui.Health{Sign: "well", Title: a.T("Media")}, v
+	return nil
+}
+
+func unfinishedUploads(a ui.Request) ([]*apipb.UploadInfo, error) {
+	ctx, cancel := context.WithTimeout(a.Ctx, ui.PartTime)
+	defer cancel()
+	res, err := ui.Message(uploadClient(a.Server, a.User).UploadList(ctx, connect.NewRequest(&apipb.UploadListRequest{})))
+	return res.GetUploads(), err
+}
+
+var removeMedium = ui.Wizard{
+	Title: "Delete an image", Intro: "The image does not go to the trash.", Back: ui.BackTo("/media"),
+	Fields: func(_ ui.Request, in ui.Input) ([]ui.Field, error) { return []ui.Field{ui.Carried(in, "path")}, nil },
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		library, err := Library(a)
+		if err != nil {
+			return ui.Plan{}, err
+		}
+		i := slices.IndexFunc(library, func(m *apipb.MediumInfo) bool { return m.Path == in.Get("path") })
+		if i < 0 {
+			return ui.Plan{}, i18n.Fault("there is no image %q", in.Get("path"))
+		}
+		m := library[i]
+		return ui.Plan{
+			Title: a.T("Delete %s?", m.Name), Command: ui.Clusterctl("media remove", m.Path),
+			Facts: []ui.Fact{
+				{Name: a.T("Volume"), Text: m.Volume},
+				{Name: a.T("Size"), Text: quantity.Text(m.Size)},
+				{Name: a.T("Used by"), Text: strings.Join(m.Machines, ", ")},
+			},
+			Run: ui.Calling(ui.Service.MediaRemove, &apipb.MediaRemoveRequest{Name: m.Path}, i18n.Say("%s was deleted.", m.Name)),
+		}, nil
+	},
+}
+
+var discardUpload = ui.Wizard{
+	Title: "Discard an upload", Intro: "What was received is deleted. Otherwise that happens a day after the last data.",
+	Back: ui.BackTo("/media"),
+	Fields: func(_ ui.Request, in ui.Input) ([]ui.Field, error) {
+		return []ui.Field{ui.Carried(in, "id"), ui.Carried(in, "volume")}, nil
+	},
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		all, err := unfinishedUploads(a)
+		if err != nil {
+			return ui.Plan{}, err
+		}
+		i := slices.IndexFunc(all, func(u *apipb.UploadInfo) bool { return u.Id == in.Get("id") && u.Volume == in.Get("volume") })
+		if i < 0 {
+			return ui.Plan{}, i18n.Fault("there is no such upload: it has been finished or discarded")
+		}
+		u := all[i]
+		return ui.Plan{
+			Title: a.T("Discard the upload of %s?", u.Name), Command: ui.Command{"#", a.T("There is no command for this.")},
+			Facts: []ui.Fact{
+				{Name: a.T("User"), Text: u.By},
+				{Name: a.T("Size"), Text: a.T("%s of %s are uploaded.", quantity.Text(u.Received), quantity.Text(u.Size))},
+			},
+			Run: func(ctx context.Context, _ ui.Service, _ func(i18n.Phrase)) (ui.Outcome, error) {
+				_, err := uploadClient(a.Server, a.User).UploadCancel(ctx, connect.NewRequest(&apipb.UploadCancelRequest{Id: u.Id, Volume: u.Volume}))
+				return ui.Outcome{Text: i18n.Say("The upload of %s was discarded.", u.Name)}, err
+			},
+		}, nil
+	},
+}

@@ -1,0 +1,32 @@
+// Package media has the pages and forms of the web console for the media library, and the uploads to it.
+package media
+
+import (
+	"embed"
+	"net/http"
+
+	"quorate/cluster/console/internal/ui"
+	"quorate/resources/media"
+)
+
+//go:embed *.html
+var templates embed.FS
+
+// Section lists what the package adds to the console.
+var Section = ui.Section{
+	Views: map[string]ui.View{
+		"/media": {File: "media.html", Build: mediaPage},
+	},
+	Wizards: map[string]ui.Wizard{
+		"media-remove":   removeMedium,
+		"upload-discard": discardUpload,
+	},
+	Templates: templates,
+	Routes:    uploadRoutes, LargeBodies: map[string]int64{uploadChunkPath: media.ChunkSize},
+}
+
+func uploadRoutes(server *ui.Server, m *http.ServeMux) {
+	m.HandleFunc("POST "+uploadBeginPath, uploadRoute(server, beginUpload))
+	m.HandleFunc("POST "+uploadChunkPath, uploadRoute(server, writeUpload))
+	m.HandleFunc("POST "+uploadFinishPath, uploadRoute(server, finishUpload))
+}

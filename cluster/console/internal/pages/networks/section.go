@@ -1,0 +1,16 @@
+// Package networks has the pages and forms of the web console for the networks of the cluster and those of VMs.
+package networks
+
+import "quorate/cluster/console/internal/ui"
+
+// Section lists what the package adds to the console.
+var Section = ui.Section{
+	Views: map[string]ui.View{
+		"/networks": {Build: networks},
+	},
+	Wizards: map[string]ui.Wizard{
+		"network":     setNetwork,
+		"vnet":        setVirtualNetwork,
+		"vnet-remove": removeVirtualNetwork,
+	},
+}

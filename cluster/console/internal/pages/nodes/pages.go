@@ -1,0 +1,108 @@
+package nodes
+
+import (
+	"cmp"
+	"fmt"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+)
+
+// nodeProblems are the kinds of the problems of a node.
+var nodeProblems = []string{"node", "capacity", "version", "watchdog", "disk", "kvm"}
+
+// nodeRow is a node in the list, with the totals of its VMs.
+type nodeRow struct {
+	*apipb.NodeInfo
+	Machines int
+	Used     uint64 // MiB
+}
+
+// Percent returns the share of the node's memory that is assigned to VMs.
+func (n *nodeRow) Percent() uint64 { return min(100, 100*n.Used/max(1, n.MemoryMib)) }
+
+func nodes(a ui.Request) error {
+	rows := make([]*nodeRow, len(a.Status.Nodes))
+	byName := map[string]*nodeRow{}
+	for i, n := range a.Status.Nodes {
+		rows[i] = &nodeRow{NodeInfo: n}
+		byName[n.Name] = rows[i]
+	}
+	for _, g := range a.Status.Groups {
+		if row := byName[g.Owner]; row != nil && ui.IsMachine(g) && !ui.IsOff(g) {
+			row.Machines, row.Used = row.Machines+1, row.Used+g.MemoryMib
+		}
+	}
+	up := len(ui.UpNodesExcept(a.Status, ""))
+	a.Health = a.Worst(a.T("%d of %d nodes are up.", up, len(rows)), nodeProblems...)
+	if up < len(rows) && a.Health.Sign == "well" {
+		a.Health.Sign = "risk"
+	}
+	a.Offer("drain", "node", "validate")
+	a.View = ui.Listed(a, rows, func(n *nodeRow) []string { return []string{n.Name, n.State, a.Word(n.State), n.Address, n.Site} })
+	return nil
+}
+
+type nodeView struct {
+	*apipb.NodeInfo
+	Groups []*apipb.GroupInfo
+	More   int // groups that are not listed
+	Plan   *apipb.PlanResponse
+	Charts []chart
+	Events []*apipb.Event
+}
+
+// PlanCommand returns the command that shows the effect of the node's failure.
+func (v *nodeView) PlanCommand() string { return ui.Clusterctl("plan").With("--kill", v.Name).String() }
+
+// EvictCommand returns the command that removes the node from the cluster.
+func (v *nodeView) EvictCommand() string { return ui.Clusterctl("node evict", v.Name).String() }
+
+// maxOnNode limits the VMs and groups listed on a node's page.
+const maxOnNode = 20
+
+func node(a ui.Request) (err error) {
+	n := ui.NodeNamed(a.Status, a.Query.Get("name"))
+	if n == nil {
+		return i18n.Fault("there is no node %q", a.Query.Get("name"))
+	}
+	v := &nodeView{NodeInfo: n}
+	for _, g := range a.Status.Groups {
+		if g.Owner == n.Name && !ui.IsOff(g) {
+			v.Groups = append(v.Groups, g)
+		}
+	}
+	v.Groups, v.More = v.Groups[:min(maxOnNode, len(v.Groups))], max(0, len(v.Groups)-maxOnNode)
+	a.Health = ui.Health{Sign: cmp.Or(ui.SignOf(n.State), "well"), Title: fmt.Sprintf("%s: %s.", n.Name, a.Word(n.State))}
+	if n.Reason != "" {
+		a.Health.Texts = []string{i18n.Sentence(a.ReportedText(n.Reason))}
+	}
+	switch n.State {
+	case "up":
+		a.Health.Title = a.T("%s is up.", n.Name)
+		a.OfferButtons(a.Opener("drain", a.T("Drain this node"), "node", n.Name))
+	case "draining", "drained":
+		a.OfferButtons(a.Opener("resume", a.T("Resume this node"), "node", n.Name))
+	case "quarantined":
+		a.Health.Acts = []ui.Button{{Name: "clear", On: n.Name, Was: ui.NodeState(n), Says: a.T("End the quarantine")}}
+	}
+	a.OfferButtons(a.Opener("node-set", a.T("Change"), "name", n.Name))
+	a.Explain(n.Name, nodeProblems...)
+	if n.State != "down" && n.State != "fencing" && !a.Status.Stale {
+		v.Plan = FailurePlan(a, n.Name)
+	}
+	v.Charts = ui.StateOf[records](a.Server).charts(a.Page, "node/"+n.Name, n.Cpus, n.MemoryMib)
+	v.Events, err = a.History(n.Name)
+	a.View = v
+	return err
+}
+
+// FailurePlan returns where everything would go if nodes failed. An error replaces the effect on the quorum.
+func FailurePlan(a ui.Request, lost ...string) *apipb.PlanResponse {
+	res, err := ui.ReadWithin(a, ui.PanelTime, ui.Service.Plan, &apipb.PlanRequest{Lost: lost})
+	if err != nil { // for example, no node would be left
+		return &apipb.PlanResponse{Quorum: i18n.Sentence(i18n.ErrorText(a.Lang, err))}
+	}
+	return res
+}

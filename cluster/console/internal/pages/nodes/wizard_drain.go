@@ -1,0 +1,105 @@
+package nodes
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/answer"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+)
+
+var drainNode = ui.Wizard{
+	Title: "Drain a node for maintenance", Intro: "Running VMs are live-migrated to the other nodes.", Operators: true,
+	Back: ui.BackTo("/nodes"), ShowsJob: true,
+	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
+		up := ui.UpNodesExcept(a.Status, "")
+		if len(up) == 0 {
+			return nil, i18n.Fault("no node is up that could be drained")
+		}
+		return []ui.Field{
+			ui.Choose(ui.Field{Name: "node", Label: "Node", Value: in.Get("node")}, ui.NameOptions(up)...),
+			ui.Choose(ui.Field{Name: "force", Label: "VMs that cannot be migrated"}, ui.Option{Text: a.T("refuse to drain")},
+				ui.Option{Value: "save", Text: a.T("save them")}, ui.Option{Value: "stop", Text: a.T("shut them down")}, ui.Option{
+					Value: "wait", Text: a.T("wait for them"),
+				}),
+			ui.ReasonField(),
+		}, nil
+	},
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		r := drainOf(in)
+		r.Check = true
+		res, err := a.API.NodeDrain(a.Ctx, connect.NewRequest(r))
+		if err != nil {
+			return ui.Plan{}, err
+		}
+		p := ui.Plan{
+			Title: a.T("Drain %s?", res.Msg.Node), Command: ui.Clusterctl("node drain", res.Msg.Node).With("--force", r.Force).With("--why", r.Why),
+		}
+		for _, d := range res.Msg.Plan {
+			text := drainWords[d.How].In(a.Lang)
+			if d.To != "" {
+				text += " → " + d.To
+			}
+			if d.Why != "" {
+				text += ": " + a.ReportedText(d.Why)
+			}
+			p.Facts = append(p.Facts, ui.Fact{Name: d.Name, Text: text})
+			if d.How == "cannot" && r.Force == "" {
+				return ui.Plan{}, i18n.Fault("%s cannot move: %s. Choose what to do with it", d.Name, i18n.Reported(d.Why))
+			}
+		}
+		p.Run = func(ctx context.Context, api ui.Service, tell func(i18n.Phrase)) (ui.Outcome, error) {
+			res, err := api.NodeDrain(ctx, connect.NewRequest(drainOf(in)))
+			if err != nil {
+				return ui.Outcome{}, err
+			}
+			return awaitDrain(ctx, api, res.Msg.Node, tell)
+		}
+		return p, nil
+	},
+}
+
+// awaitDrain returns when the node is drained or the drain is cancelled.
+func awaitDrain(ctx context.Context, api ui.Service, name string, tell func(i18n.Phrase)) (ui.Outcome, error) {
+	tick := time.NewTicker(ui.LiveInterval)
+	defer tick.Stop()
+	for {
+		res, err := api.Status(ctx, connect.NewRequest(&apipb.StatusRequest{}))
+		if err != nil {
+			return ui.Outcome{}, err
+		}
+		switch d := ui.NodeNamed(res.Msg, name).GetDrain(); {
+		case answer.AwaitsLeader(res.Msg):
+			tell(i18n.Say("This node has not reached a leader yet."))
+		case res.Msg.Stale:
+			tell(i18n.Say("There is no quorum."))
+		case d == nil:
+			return ui.Outcome{}, i18n.Fault("the drain of %s was cancelled", name)
+		case d.State == "drained":
+			return ui.Outcome{Text: i18n.Say("%s is drained.", name), Node: name}, nil
+		default:
+			tell(i18n.Say("Still on the node: %s", strings.TrimSuffix(strings.Join(d.Left, ", ")+"; "+d.Waits, "; ")))
+		}
+		select {
+		case <-ctx.Done():
+			return ui.Outcome{}, ctx.Err()
+		case <-tick.C:
+		}
+	}
+}
+
+// drainWords describes what happens to each item on a drained node (DrainItem.how).
+var drainWords = map[string]i18n.Phrase{
+	"live": i18n.Say("migrates live"), "anew": i18n.Say("stops here, and starts there"), "off": i18n.Say("is off, and changes its owner"),
+	"start": i18n.Say("will start there"),
+	"hands": i18n.Say("changes its node"), "waits": i18n.Say("waits"), "cannot": i18n.Say("cannot move"), "stays": i18n.Say("stays"),
+}
+
+func drainOf(in ui.Input) *apipb.NodeDrainRequest {
+	return &apipb.NodeDrainRequest{Node: in.Get("node"), Force: in.Get("force"), Why: in.Get("why")}
+}

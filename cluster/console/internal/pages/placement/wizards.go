@@ -1,0 +1,189 @@
+package placement
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+	"quorate/internal/quantity"
+)
+
+var setPlacement = ui.Wizard{
+	Title: "Capacity", Intro: "How much of each node the VMs may use, and how much is kept free for a node failure.",
+	AtOnce: true, Back: ui.BackTo("/placement"),
+	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
+		info, err := ui.ReadNow(a, ui.Service.PlacementShow, &apipb.PlacementShowRequest{})
+		cpus := ui.Field{Name: "cpus", Label: "CPUs for VMs", Hint: "400% allows four vCPUs for each CPU. Empty: no limit.", Kind: "text"}
+		if info.GetCpuPercent() > 0 {
+			cpus.Value = fmt.Sprint(info.CpuPercent, "%")
+		}
+		return []ui.Field{
+			{
+				Name: "memory", Label: "Memory for VMs", Hint: "90% leaves a tenth to the node itself.", Kind: "text", Must: true,
+				Value: fmt.Sprint(info.GetMemoryPercent(), "%"),
+			},
+			cpus,
+			{
+				Name: "reserve", Label: "Nodes in reserve", Hint: "The cluster warns if not all VMs could start after that many nodes failed.",
+				Kind: "number", Must: true, Value: fmt.Sprint(info.GetReserve()),
+			},
+			ui.Tick(ui.Field{Name: "refuse", Label: "Refuse starts that use the reserve"}, info.GetRefuse()),
+		}, err
+	},
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		memory, err := sharePercent(in.Get("memory"))
+		cpus, limit := uint32(0), "unlimited"
+		if err == nil && in.Get("cpus") != "" {
+			cpus, err = sharePercent(in.Get("cpus"))
+			limit = fmt.Sprint(cpus, "%")
+		}
+		r := &apipb.PlacementSetRequest{
+			MemoryPercent: &memory, CpuPercent: &cpus, Reserve: new(uint32(in.Number("reserve"))), Refuse: new(in.Ticked("refuse")),
+		}
+		return ui.Plan{
+			Title: a.T("Change the settings?"),
+			Command: ui.Clusterctl("placement set").With("--memory", fmt.Sprint(memory, "%")).With("--processors", limit).
+				With("--reserve", fmt.Sprint(*r.Reserve)).WithSwitch("--refuse-starts", *r.Refuse),
+			Run: ui.Calling(ui.Service.PlacementSet, r, ui.SettingsChanged),
+		}, err
+	},
+}
+
+// sharePercent reads a share of a node. It needs the percent sign, because 4 could mean four vCPUs for each CPU.
+func sharePercent(text string) (uint32, error) {
+	n, err := quantity.Percent(text)
+	if err != nil || n == 0 || !strings.Contains(text, "%") {
+		return 0, i18n.Fault("%q is not a percentage: write it as in 90%%", text)
+	}
+	return n, nil
+}
+
+// setRule changes the rule that the field "rule" names, or else adds one.
+var setRule = ui.Wizard{
+	Title: "Placement rule", Intro: "The cluster follows the rule whenever it chooses a node for one of these VMs or services.",
+	AtOnce: true, Back: ui.BackTo("/placement"),
+	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
+		name, old := ui.SubjectField(in, "rule"), ui.ItemNamed(a.Status.Rules, in.Get("rule"))
+		if name.Value == "" {
+			name = ui.Field{Name: "name", Label: "Name", Kind: "text", Must: true}
+		} else if old == nil {
+			return nil, i18n.Fault("there is no rule %q", name.Value)
+		}
+		return []ui.Field{
+			name,
+			ui.Choose(ui.Field{Name: "kind", Label: "Kind", Value: old.GetKind()},
+				ui.Option{Value: "apart", Text: ruleKindText(a.Page, "apart")}, ui.Option{Value: "together", Text: ruleKindText(a.Page, "together")}),
+			{Name: "groups", Label: "VMs and services", Kind: "several", Options: ui.GroupOptions(a.Status, ""), Values: old.GetGroups()},
+			ui.Tick(ui.Field{Name: "strict", Label: "Strict: a VM stays off rather than break the rule"}, old.GetStrict()),
+		}, nil
+	},
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		r := &apipb.RuleInfo{
+			Name: cmp.Or(in.Get("rule"), in.Get("name")), Kind: cmp.Or(in.Get("kind"), "apart"), Strict: in.Ticked("strict"),
+			Groups: in.All("groups"),
+		}
+		if in.Get("rule") == "" && ui.ItemNamed(a.Status.Rules, r.Name) != nil {
+			return ui.Plan{}, i18n.Fault("the name %q is taken: choose another one", r.Name)
+		}
+		if len(r.Groups) < 2 {
+			return ui.Plan{}, i18n.Fault("select at least two VMs or services")
+		}
+		return ui.Plan{
+			Title:   a.T("Save the rule %s?", r.Name),
+			Command: ui.Clusterctl("rule set", append([]string{r.Name, "--" + r.Kind}, r.Groups...)...).When(r.Strict, "--strict"),
+			Run:     ui.Calling(ui.Service.RuleSet, &apipb.RuleSetRequest{Rule: r}, i18n.Say("The rule %s was saved.", r.Name)),
+		}, nil
+	},
+}
+
+var removeRule = ui.Wizard{
+	Title: "Remove a rule", Intro: "Its VMs stay where they are.", Back: ui.BackTo("/placement"), Fields: ui.Carrying("rule"),
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		r := ui.ItemNamed(a.Status.Rules, in.Get("rule"))
+		if r == nil {
+			return ui.Plan{}, i18n.Fault("there is no rule %q", in.Get("rule"))
+		}
+		return ui.Plan{
+			Title: a.T("Remove the rule %s?", r.Name), Facts: []ui.Fact{{Name: a.T("VMs"), Text: a.SomeOf(r.Groups)}},
+			Command: ui.Clusterctl("rule remove", r.Name),
+			Run:     ui.Calling(ui.Service.RuleRemove, &apipb.RuleRemoveRequest{Name: r.Name}, i18n.Say("%s was removed.", r.Name)),
+		}, nil
+	},
+}
+
+var setBalance = ui.Wizard{
+	Title: "Load balancing", Intro: "The cluster live-migrates VMs away from nodes with a high load.",
+	AtOnce: true, Back: ui.BackTo("/placement"),
+	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
+		info, err := ui.ReadNow(a, ui.Service.BalanceShow, &apipb.BalanceShowRequest{})
+		var levels []ui.Option
+		for _, l := range balanceLevels {
+			levels = append(levels, ui.Option{Value: l.name, Text: a.Word(l.name), Hint: l.means.In(a.Lang)})
+		}
+		return []ui.Field{
+			ui.Choose(ui.Field{Name: "level", Label: "Level", Value: info.GetLevel()}, levels...),
+			{
+				Name: "hours", Label: "Hours (UTC)", Hint: "When VMs may be migrated, as in 22-6,12-13. Empty: at any time.", Kind: "text",
+				Value: strings.TrimSuffix(info.GetHours(), "any"),
+			},
+			{
+				Name: "rules", Label: "Rules", Kind: "lines", Value: strings.Join(info.GetRules(), "\n"),
+				Hint: "One on each line. In this example, big is a class of nodes: `hot: when sql* processor over 80% for 5m move to big`",
+			},
+			// The API reports the level's default as if it were set, so the current value cannot be the field's default.
+			ui.DurationField(ui.Field{
+				Name: "after", Label: "How long a load must last", Hint: "Empty: as it is. 0: the default of the level.", Advanced: true,
+			}, 0),
+		}, err
+	},
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		r := &apipb.BalanceSetRequest{
+			Level: new(in.Get("level")), Hours: new(cmp.Or(in.Get("hours"), "any")), Rules: new(strings.Join(in.Lines("rules"), "\n")),
+		}
+		line := ui.Clusterctl("balance set").With("--level", *r.Level).With("--hours", *r.Hours)
+		if in.Get("after") != "" {
+			r.AfterMs = new(in.Millis("after"))
+			line = line.With("--after", ui.DurationValue(*r.AfterMs))
+		}
+		p := ui.Plan{
+			Title: a.T("Change the settings?"), Command: line.With("--rules", "none"), Run: ui.Calling(ui.Service.BalanceSet, r, ui.SettingsChanged),
+		}
+		if *r.Rules != "" {
+			p.Command = ui.Command{"echo"}.WithArguments(*r.Rules).And(ui.Command{"|"}).And(line.With("--rules", "-"))
+		}
+		return p, nil
+	},
+}
+
+var runBalance = ui.Wizard{
+	Title: "Balance now", Intro: "The cluster measures the load again when you confirm, so the migrations may differ.",
+	Operators: true, Back: ui.BackTo("/placement"),
+	Prepare: func(a ui.Request, _ ui.Input) (ui.Plan, error) {
+		res, err := ui.ReadNow(a, ui.Service.BalanceRun, &apipb.BalanceRunRequest{})
+		if len(res.GetMoves()) == 0 {
+			return ui.Plan{}, cmp.Or(err, i18n.Fault("no migration would improve the balance"))
+		}
+		moves := func(res *apipb.BalanceRunResponse) (out []ui.Fact) {
+			for _, m := range res.Moves {
+				text := m.From + " → " + m.To + ": " + a.ReportedText(m.Why)
+				if m.Refused != "" {
+					text = a.T("not started: %s", i18n.Reported(m.Refused))
+				}
+				out = append(out, ui.Fact{Name: m.Group, Text: text})
+			}
+			return out
+		}
+		return ui.Plan{
+			Title: a.T("Migrate these VMs?"), Facts: moves(res), Command: ui.Clusterctl("balance run --apply"),
+			Run: ui.Reporting(ui.Service.BalanceRun, &apipb.BalanceRunRequest{Apply: true}, func(res *apipb.BalanceRunResponse) ui.Outcome {
+				return ui.Outcome{
+					Text: i18n.Say("Migrations requested: %d.", len(res.Moves)), Facts: moves(res),
+					Next: []ui.Link{{Path: "/migrations", Text: "Migrations"}},
+				}
+			}),
+		}, nil
+	},
+}

@@ -1,0 +1,158 @@
+package services
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+)
+
+type groupsView struct {
+	ui.List[*apipb.GroupInfo]
+	Groups []groupRow
+}
+
+// groups renders the list of groups that are not VMs.
+func groups(a ui.Request) error {
+	v := &groupsView{List: ui.Listed(a, slices.DeleteFunc(slices.Clone(a.Status.Groups), ui.IsMachine), a.WordsOf)}
+	for _, g := range v.Rows {
+		row := groupRow{GroupInfo: g}
+		switch {
+		case g.State == "offline" && g.Type != cluster.TypeCluster:
+			row.Acts = []ui.Button{ui.GroupButton(g, "group-start", a.T("Start"))}
+		case g.State == "online" && g.MigratingTo == "" && g.Type != cluster.TypeCluster && len(a.Status.Nodes) > 1:
+			row.Acts = []ui.Button{ui.GroupButton(g, "give", a.T("Move"))}
+		}
+		v.Groups = append(v.Groups, row)
+	}
+	a.Health = a.Worst(a.T("%d services", v.All), "group")
+	a.Offer("group")
+	a.View = v
+	return nil
+}
+
+type groupView struct {
+	Resources ui.Panel
+	Policy    *ui.Panel
+	Runs      bool
+	Places    []*apipb.NodeVerdict // the nodes on which the group could run, or why not
+	Notes     []string
+	Events    []*apipb.Event
+}
+
+func group(a ui.Request) (err error) {
+	g := ui.GroupNamed(a.Status, a.Query.Get("name"))
+	if g == nil {
+		return i18n.Fault("there is no service %q", a.Query.Get("name"))
+	}
+	v := &groupView{Resources: resourcesPanel(a, g), Policy: groupPolicyPanel(a, g)}
+	if why, _ := a.Why(g.Name); why != nil { // the page is useful without it
+		v.Runs, v.Notes = g.State == "online", why.Notes
+		v.Places = slices.DeleteFunc(append([]*apipb.NodeVerdict{{Node: why.Best, Why: why.Why}}, why.Nodes...),
+			func(n *apipb.NodeVerdict) bool { return n.Node == "" || n.Node == g.Owner && v.Runs })
+	}
+	a.Health = ui.Health{
+		Sign: cmp.Or(ui.SignOf(g.State), "well"), Title: strings.TrimSuffix(g.Name+": "+a.Word(g.State)+", "+g.Owner, ", ") + ".",
+	}
+	if g.State == "online" {
+		a.Health.Title = a.T("%s runs on %s.", g.Name, g.Owner)
+	}
+	if g.Detail != "" {
+		a.Health.Texts = []string{i18n.Sentence(a.ReportedText(g.Detail))}
+	}
+	switch {
+	case g.Type == cluster.TypeCluster: // the cluster's own group cannot be stopped or moved
+	case g.MigratingTo != "":
+		a.Health.Sign, a.Health.Title = "busy", a.T("%s moves to %s.", g.Name, g.MigratingTo)
+	case g.State == "offline":
+		a.Health.Title = a.T("%s is off.", g.Name)
+		a.Health.Acts = []ui.Button{ui.GroupButton(g, "group-start", a.T("Start"))}
+		a.Health.Acts[0].First = true
+		a.OfferButtons(a.Opener("group-remove", a.T("Remove"), "name", g.Name))
+	default:
+		a.Health.Acts = append(ui.MoveButtons(a.Page, g, "give", a.T("Move to the best node"), a.T("Move to %s")),
+			ui.GroupButton(g, "group-stop", a.T("Stop")))
+	}
+	a.Explain(g.Name, "group")
+	v.Events, err = a.History(g.Name)
+	a.View = v
+	return err
+}
+
+func resourcesPanel(a ui.Request, g *apipb.GroupInfo) ui.Panel {
+	p := ui.Panel{ID: "res", Title: a.T("Resources"), Columns: a.Headings("Resource", "State", "Settings"), Empty: a.T("There are none.")}
+	if g.Type == cluster.TypeCluster && a.Status.Cluster.Address != "" {
+		p.Empty = a.T("It has the address of the cluster, %s.", a.Status.Cluster.Address)
+	}
+	if g.Type == cluster.TypeCluster || ui.IsMachine(g) {
+		return p
+	}
+	for _, f := range resourceForms {
+		p.Buttons = append(p.Buttons, a.Opener("resource", f.button.In(a.Lang), "name", g.Name, "type", f.kind))
+	}
+	add := ui.Clusterctl("resource add", g.Name).String()
+	p.RootOnly = []ui.Fact{
+		{Name: a.T("Add a systemd unit:"), Text: add + " NAME --type service unit=nginx.service"},
+		{Name: a.T("Add an OCF agent:"), Text: add + " NAME --type ocf agent=heartbeat:pgsql"},
+	}
+	for _, r := range g.Resources {
+		var settings []string
+		for _, name := range slices.Sorted(maps.Keys(r.Settings)) {
+			settings = append(settings, name+"="+r.Settings[name])
+		}
+		row := ui.PanelRow{
+			ID: r.Name, Cells: []ui.PanelCell{
+				{Text: r.Name, Detail: r.Type}, a.StateCell(r.State, r.Detail), ui.TextCell(strings.Join(settings, " ")),
+			},
+			Buttons: []ui.Opener{a.Opener("resource", a.T("Change"), "name", g.Name, "resource", r.Name)},
+		}
+		if len(r.Needs) > 0 {
+			row.Cells[2].Detail = a.T("depends on %s", strings.Join(r.Needs, ", "))
+		}
+		if g.State == "offline" {
+			row.Buttons = append(row.Buttons, a.Opener("resource-remove", a.T("Remove"), "name", g.Name, "resource", r.Name))
+		}
+		p.Rows = append(p.Rows, row)
+	}
+	return p
+}
+
+// groupPolicyPanel returns nil for the cluster's own group, which has no policy.
+func groupPolicyPanel(a ui.Request, g *apipb.GroupInfo) *ui.Panel {
+	policy := g.Policy
+	if policy == nil || ui.IsMachine(g) {
+		return nil
+	}
+	priority, limit := policy.Priority, a.T("no limit")
+	for _, o := range a.PriorityOptions() {
+		if o.Value == priority {
+			priority = o.Text
+		}
+	}
+	if policy.MaxFailovers > 0 {
+		limit = a.T("%d of %d within %s", policy.Failovers, policy.MaxFailovers, a.SpanText(policy.FailoverPeriodMs))
+	}
+	return &ui.Panel{
+		ID: "policy", Title: a.T("Failover policy"), Buttons: []ui.Opener{a.Opener("group-policy", a.T("Change"), "name", g.Name)},
+		Facts: []ui.PanelFact{
+			{Name: a.T("Priority"), Value: ui.TextCell(priority)},
+			{Name: a.T("Preferred nodes"), Value: ui.TextCell(a.SomeOf(policy.Preferred))},
+			{Name: a.T("Possible nodes"), Value: ui.TextCell(cmp.Or(a.SomeOf(policy.Possible), a.Word("all")))},
+			{Name: a.T("Failback"), Value: ui.TextCell(a.Word(policy.Failback))},
+			{Name: a.T("Failovers"), Value: ui.TextCell(limit)},
+			{Name: a.T("Starts after"), Value: ui.TextCell(a.SomeOf(policy.After))},
+			{Name: a.T("Placement rules"), Value: ui.TextCell(a.SomeOf(policy.Rules))},
+		},
+	}
+}
+
+// groupRow is a VM or service in a list, with its most common actions.
+type groupRow struct {
+	*apipb.GroupInfo
+	Acts []ui.Button
+}

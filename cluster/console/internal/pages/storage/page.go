@@ -1,0 +1,77 @@
+package storage
+
+import (
+	"strings"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/ui"
+)
+
+// Row is a volume with its throughput and how the nodes access it.
+type Row struct {
+	*apipb.VolumeInfo
+	Speed  *speed
+	Direct []string              // nodes with direct access to the LUN
+	Others []*apipb.VolumeOnNode // the other nodes
+	Acts   []ui.Button
+}
+
+// Rows returns a row for each volume.
+func Rows(a ui.Request) (out []Row) {
+	speeds := speedsNow(a.Server)
+	for _, v := range a.Status.Volumes {
+		row := Row{VolumeInfo: v, Speed: speeds[v.Name]}
+		for _, on := range v.On {
+			if on.State == "direct" {
+				row.Direct = append(row.Direct, on.Node)
+			} else {
+				row.Others = append(row.Others, on)
+			}
+		}
+		if to := ui.UpNodesExcept(a.Status, v.Coordinator); v.State == "online" && v.Directory == "" && len(to) > 0 {
+			move := ui.Button{
+				Name: "coordinate", On: v.Name, Was: ui.VolumeState(v), Says: strings.TrimSpace(a.T("Move the coordinator to %s", "")), Choices: to,
+			}
+			if len(to) == 1 {
+				move.To, move.Says, move.Choices = to[0], a.T("Move the coordinator to %s", to[0]), nil
+			}
+			row.Acts = []ui.Button{move}
+		}
+		out = append(out, row)
+	}
+	return out
+}
+
+type diskRow struct {
+	*apipb.DiskInfo
+	Use, Owner string // the volume or group that uses the disk, and its owner node
+}
+
+type storageView struct {
+	Volumes []Row
+	Disks   []diskRow
+}
+
+func storage(a ui.Request) error {
+	v := &storageView{Volumes: Rows(a)}
+	for _, d := range a.Status.Disks {
+		row := diskRow{DiskInfo: d, Use: d.Group, Owner: ui.GroupNamed(a.Status, d.Group).GetOwner()}
+		if d.Role == "witness" {
+			row.Owner = a.Status.Quorum.GetWitness().GetHost()
+		}
+		for _, volume := range a.Status.Volumes {
+			if volume.Disk == d.Name {
+				row.Use, row.Owner = volume.Name, volume.Coordinator
+			}
+		}
+		v.Disks = append(v.Disks, row)
+	}
+	well := a.T("All volumes are healthy.")
+	if len(v.Volumes) == 0 {
+		well = a.T("There is no shared volume yet.")
+	}
+	a.Health = a.Worst(well, "volume", "path", "san-path", "space", "witness")
+	a.Offer("volume", "volume-directory", "quorum")
+	a.View = v
+	return nil
+}

@@ -1,0 +1,88 @@
+package storage
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+)
+
+func volumeNamed(s *apipb.StatusResponse, name string) (*apipb.VolumeInfo, error) {
+	if v := ui.ItemNamed(s.Volumes, name); v != nil {
+		return v, nil
+	}
+	return nil, i18n.Fault("there is no volume %q", name)
+}
+
+func percentList(all []uint32) string {
+	texts := make([]string, len(all))
+	for i, n := range all {
+		texts[i] = fmt.Sprint(n)
+	}
+	return strings.Join(texts, ",")
+}
+
+// volumePage shows one volume: its space, how each node reaches it, and its VMs.
+func volumePage(a ui.Request) error {
+	v, err := volumeNamed(a.Status, a.Query.Get("name"))
+	if err != nil {
+		return err
+	}
+	open := func(wizard, label string) ui.Opener { return a.Opener(wizard, label, "name", v.Name) }
+	a.Health = ui.Health{Sign: cmp.Or(ui.SignOf(v.State), "well"), Title: v.Name + ": " + a.Word(v.State) + "."}
+	a.Explain(v.Name, "volume", "path", "space")
+	facts := ui.Panel{
+		ID: "volume", Title: a.T("Volume"), Buttons: []ui.Opener{open("volume-warn", a.T("Set the warnings"))},
+		Facts: []ui.PanelFact{
+			{Name: a.T("Space"), Value: ui.UsageCell(v.Used, v.Size)},
+			{Name: a.T("Directory"), Value: ui.TextCell(v.Path)},
+			{Name: a.T("Stored on"), Value: ui.TextCell(cmp.Or(v.Directory, v.Disk))},
+			{Name: a.T("Coordinator"), Value: a.NameCell(v.Coordinator)},
+			{Name: a.T("Warnings at"), Value: ui.TextCell(strings.ReplaceAll(percentList(v.WarnAt), ",", ", ") + "\u00a0%")},
+			{Name: a.T("Stopped for the maintenance"), Value: ui.TextCell(a.SomeOf(v.Held))},
+		},
+	}
+	if v.Directory == "" {
+		unmap := ui.PanelCell{Text: a.T("no"), Reason: v.Unmap.GetFault()}
+		if rate := v.Unmap.GetRate(); rate > 0 {
+			unmap.Text = a.T("at up to %s", a.LimitText(uint64(rate)))
+		}
+		facts.Facts = append(facts.Facts, ui.PanelFact{Name: a.T("Returns free space to the SAN"), Value: unmap})
+		facts.Buttons = append(facts.Buttons, open("volume-unmap", a.T("Return free space")))
+		a.OfferButtons(open("volume-grow", a.T("Grow")), open("volume-check", a.T("Check")))
+	}
+	if v.Maintenance {
+		a.OfferButtons(open("volume-open", a.T("End the maintenance")))
+	} else {
+		a.OfferButtons(open("volume-close", a.T("Close for maintenance")))
+	}
+	a.OfferButtons(open("volume-remove", a.T("Remove")))
+	access := ui.Panel{ID: "access", Title: a.T("Access of the nodes"), Columns: a.Headings("Node", "State", "Pauses", "Longest pause")}
+	for _, on := range v.On {
+		row := ui.PanelRow{
+			ID: on.Node, Cells: []ui.PanelCell{a.NameCell(on.Node), a.StateCell(on.State, on.Reason), ui.NumberCell(on.Pauses), {}},
+		}
+		if on.Pauses > 0 {
+			row.Cells[3] = ui.TextCell(a.SpanText(on.LongestPauseMs))
+		}
+		access.Rows = append(access.Rows, row)
+	}
+	a.ShowPanels(facts, access)
+	var stored []*apipb.GroupInfo
+	for _, g := range a.Status.Groups {
+		if g.Volume == v.Name {
+			stored = append(stored, g)
+		}
+	}
+	vms := ui.Panel{
+		ID: "vms", Title: a.T("VMs and services"), Columns: a.Headings("Name", "State", "Current owner"), Search: a.T("Name"),
+		Empty: a.T("There are none."),
+	}
+	ui.ShowPaged(a, vms, stored, func(g *apipb.GroupInfo) []string { return []string{g.Name} }, func(g *apipb.GroupInfo) ui.PanelRow {
+		return ui.PanelRow{ID: g.Name, Cells: []ui.PanelCell{a.NameCell(g.Name), a.StateCell(g.State, ""), a.NameCell(g.Owner)}}
+	})
+	return nil
+}

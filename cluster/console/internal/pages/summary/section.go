@@ -1,0 +1,19 @@
+// Package summary has the pages and forms of the web console for the first page: the health of the cluster, its nodes and their VMs.
+package summary
+
+import (
+	"embed"
+
+	"quorate/cluster/console/internal/ui"
+)
+
+//go:embed *.html
+var templates embed.FS
+
+// Section lists what the package adds to the console.
+var Section = ui.Section{
+	Views: map[string]ui.View{
+		"/{$}": {File: "summary.html", Build: summary},
+	},
+	Templates: templates,
+}

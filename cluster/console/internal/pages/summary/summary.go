@@ -1,0 +1,106 @@
+package summary
+
+import (
+	"context"
+	"time"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/pages/backups"
+	"quorate/cluster/console/internal/pages/migrations"
+	"quorate/cluster/console/internal/pages/storage"
+	"quorate/cluster/console/internal/ui"
+)
+
+type summaryView struct {
+	Columns []column
+	Wall    []card // replaces Columns if there are many nodes
+	Off     []*apipb.GroupInfo
+	OffAll  int
+	// Own replaces the nodes, the quorum and the volumes for a user who sees only the VMs with certain tags.
+	Own     *ui.Panel
+	Votes   []*apipb.Vote
+	Margin  string // describes how many more failures the quorum survives
+	Volumes []storage.Row
+	Events  []*apipb.Event
+	Moves   []*migrations.Progress
+	Backups *backups.Summary
+}
+
+// Limits on the stopped VMs, migrations and events that the summary lists.
+const (
+	maxOff    = 12
+	maxMoves  = 8
+	maxLatest = 8
+)
+
+// movesTime limits how long the summary waits for other nodes to report their migrations.
+const movesTime = 2 * time.Second
+
+func summary(a ui.Request) error {
+	a.Health = a.Worst(a.T("Everything is healthy. Nothing to do."))
+	switch {
+	case a.Health.Sign == "bad": // offer no wizards: fixing the problem comes first
+	case len(a.Status.Volumes) == 0:
+		a.Offer("volume", "validate")
+	default:
+		a.Offer("machine", "import", "validate")
+	}
+	v := &summaryView{Margin: a.Margin(), Volumes: storage.Rows(a)}
+	switch {
+	case !a.ReadsCluster():
+		v.Own = ownVMsPanel(a)
+	case len(a.Status.Nodes) > maxColumns:
+		v.Wall = wall(a.Status)
+	default:
+		v.Columns = columns(a.Status)
+	}
+	moving := false
+	for _, g := range a.Status.Groups {
+		moving = moving || g.MigratingTo != ""
+		if ui.IsMachine(g) && ui.IsOff(g) {
+			if v.OffAll++; len(v.Off) < maxOff {
+				v.Off = append(v.Off, g)
+			}
+		}
+	}
+	for _, x := range a.Status.Quorum.GetVotes() {
+		if x.Vote {
+			v.Votes = append(v.Votes, x)
+		}
+	}
+	// Ignore errors: the summary is needed most when something fails.
+	if all, err := a.Latest(func(*apipb.Event) bool { return true }); err == nil {
+		v.Events = all[:min(maxLatest, len(all))]
+	}
+	v.Backups = backups.Summarize(a)
+	if moving && !a.Status.Stale {
+		ctx, cancel := context.WithTimeout(a.Ctx, movesTime)
+		defer cancel()
+		a.Ctx = ctx
+		if all, err := migrations.Running(a); err == nil {
+			for _, u := range all[:min(maxMoves, len(all))] {
+				v.Moves = append(v.Moves, migrations.ProgressOf(a, u))
+			}
+		}
+	}
+	a.View = v
+	return nil
+}
+
+// maxOwnVMs limits the VMs in the summary of a user with rights by tag.
+const maxOwnVMs = 25
+
+func ownVMsPanel(a ui.Request) *ui.Panel {
+	p := &ui.Panel{
+		ID: "own", Title: a.T("Your VMs"), Columns: a.Headings("VM", "State", "Memory"), Empty: a.T("No VM has one of your tags."),
+		Links: []ui.Link{{Path: "/machines", Text: a.T("All VMs")}},
+	}
+	for _, g := range a.Status.Groups {
+		if ui.IsMachine(g) && len(p.Rows) < maxOwnVMs {
+			p.Rows = append(p.Rows, ui.PanelRow{
+				ID: g.Name, Cells: []ui.PanelCell{a.NameCell(g.Name), a.StateCell(g.State, ""), ui.SizeCell(int64(g.MemoryMib) << 20)},
+			})
+		}
+	}
+	return p
+}

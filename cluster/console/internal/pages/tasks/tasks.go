@@ -1,0 +1,260 @@
+package tasks
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+	"quorate/internal/quantity"
+)
+
+// operationTitles names the operations on VMs (TaskInfo.operation).
+var operationTitles = map[string]i18n.Phrase{
+	"start": i18n.Say("Startup"), "stop": i18n.Say("Shutdown"), "save": i18n.Say("Saving"), "migration": i18n.Say("Migration"),
+	"storage-move": i18n.Say("Storage move"), "storage-cleanup": i18n.Say("Cleanup after a storage move"),
+	"checkpoint": i18n.Say("Checkpoint"),
+	"revert":     i18n.Say("Return to a checkpoint"), "merge": i18n.Say("Merge of checkpoints"), "backup": i18n.Say("Backup"),
+	"replication": i18n.Say("Replication"), "restore": i18n.Say("Restoration"), "clone": i18n.Say("Cloning"),
+	"checkpoint-clone": i18n.Say("Cloning of a checkpoint"), "create": i18n.Say("Creation"), "import": i18n.Say("Import of a VM"),
+	"rename": i18n.Say("Renaming"), "template": i18n.Say("Conversion"), "delete": i18n.Say("Deletion"),
+	"settings-change": i18n.Say("Change of settings"), "disk-change": i18n.Say("Change of disks"), "restart": i18n.Say("Reboot"),
+	"disk-copy": i18n.Say("Copy of disks"), "attach": i18n.Say("Attached disks of a restore point"),
+	"reset": i18n.Say("Hard reset"), "pause": i18n.Say("Pausing"), "resume": i18n.Say("Resumption"),
+}
+
+// administratorsCancel are the operations that an operator may not begin, and so may not cancel.
+var administratorsCancel = []string{
+	"revert", "restore", "clone", "checkpoint-clone", "create", "import", "rename", "template", "delete", "settings-change", "disk-change",
+	"attach",
+}
+
+func operationTitle(p *ui.Page, t *apipb.TaskInfo) string {
+	return cmp.Or(operationTitles[t.Operation].In(p.Lang), t.Operation)
+}
+
+func hasEnded(t *apipb.TaskInfo) bool {
+	return t.State == "done" || t.State == "failed" || t.State == "cancelled"
+}
+
+func waitsForKey(t *apipb.TaskInfo) bool {
+	return !hasEnded(t) && strings.Contains(t.Reason, "clusterctl backup unlock")
+}
+
+// taskState shows the state of a task, and its progress if that is known.
+func taskState(p *ui.Page, t *apipb.TaskInfo) ui.PanelCell {
+	c := p.StateCell(t.State, t.Reason)
+	if t.State == "running" && t.Total > 0 {
+		c.Text, c.Gauge = ui.Percent(float64(t.Percent)), new(int64(t.Percent))
+		c.Detail = ui.Unbroken(quantity.Text(t.Done)) + " / " + ui.Unbroken(quantity.Text(t.Total))
+		if t.LeftMs >= 1000 {
+			c.Detail += ", " + p.T("about %s left", p.SpanText(t.LeftMs/1000*1000))
+		}
+	}
+	if isShuttingDown(t) {
+		c.Detail = p.T("for less than a minute")
+		if lasted := time.Since(time.UnixMilli(t.BegunMs)).Truncate(time.Minute); lasted > 0 {
+			c.Detail = p.T("for %s", p.SpanText(lasted.Milliseconds()))
+		}
+	}
+	if t.CancelledBy != "" {
+		c.Detail = p.T("by %s", t.CancelledBy)
+	}
+	return c
+}
+
+// cancelButton returns the button that cancels a task, if the user may do that. The API checks the tags of the VM. The copy of
+// a VM's disks cannot be cancelled.
+func cancelButton(p *ui.Page, t *apipb.TaskInfo, tags []string) []ui.Button {
+	if hasEnded(t) || t.State == "cancelling" || t.Operation == "disk-copy" || !p.OperatesVM(tags) ||
+		slices.Contains(administratorsCancel, t.Operation) && !p.AdministersVM(tags) {
+		return nil
+	}
+	id, says := strconv.FormatUint(t.Id, 10), p.T("Cancel")
+	if t.Operation == "attach" {
+		says = p.T("Detach")
+	}
+	return []ui.Button{{Name: "task-cancel", On: t.Machine, To: id, Says: says, Same: ui.Clusterctl("task cancel", id)}}
+}
+
+func isShuttingDown(t *apipb.TaskInfo) bool { return t.Operation == "stop" && t.State == "running" }
+
+// taskButtons returns cancelButton, and for a shutdown also the button that cuts the power.
+func taskButtons(p *ui.Page, t *apipb.TaskInfo, tags []string) []ui.Button {
+	buttons := cancelButton(p, t, tags)
+	if len(buttons) == 0 || !isShuttingDown(t) {
+		return buttons
+	}
+	return append(buttons, ui.Button{
+		Name: "task-off", On: t.Machine, To: buttons[0].To, Says: p.T("Switch off"), Same: ui.Clusterctl("vm stop --hard", t.Machine),
+		Loses: p.T("This cuts the power of %s. Data that it has not written to its disks is lost.", t.Machine),
+	})
+}
+
+// switchOffInTask cuts the power of a VM unless its shutdown has ended: the VM may have been started again since.
+func switchOffInTask(ctx context.Context, api ui.Service, _, number string) error {
+	id, err := strconv.ParseUint(number, 10, 64)
+	if err != nil {
+		return ui.ErrButton
+	}
+	t, err := ui.Message(api.TaskShow(ctx, connect.NewRequest(&apipb.TaskRequest{Id: id})))
+	if err != nil {
+		return err
+	} else if !isShuttingDown(t) {
+		return i18n.Fault("the task has finished already")
+	}
+	_, err = api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: t.Machine, Hard: true}))
+	return err
+}
+
+// UnlockButton returns the button that gives a task the key for which it waits, or an empty one.
+func UnlockButton(a ui.Request, t *apipb.TaskInfo) ui.Opener {
+	if !waitsForKey(t) {
+		return ui.Opener{}
+	}
+	return a.Opener("unlock", a.T("Give the key again"), "name", t.Machine)
+}
+
+func cancelTask(ctx context.Context, api ui.Service, _, number string) error {
+	id, err := strconv.ParseUint(number, 10, 64)
+	if err != nil {
+		return ui.ErrButton
+	}
+	t, err := ui.Message(api.TaskCancel(ctx, connect.NewRequest(&apipb.TaskRequest{Id: id})))
+	if err == nil && t.State == "done" {
+		return i18n.Fault("the task has finished already")
+	}
+	return err
+}
+
+// tasksPage lists the operations in progress, the user's own jobs on this node, and the operations that have ended.
+func tasksPage(a ui.Request) error {
+	columns := a.Headings("Operation", "VM", "State", "Started", "Requested by")
+	open := ui.Panel{ID: "open", Title: a.T("In progress"), Columns: columns, Empty: a.T("No operation on a VM is in progress.")}
+	all := ui.ReadPart(a, &open, ui.Service.TaskList, &apipb.TaskListRequest{}).GetTasks()
+	row := func(t *apipb.TaskInfo) ui.PanelRow {
+		began := ui.PanelCell{AtMs: t.BegunMs}
+		if t.EndedMs > 0 {
+			began.Detail = ui.Unbroken(a.T("took %s", a.SpanText(max(0, t.EndedMs-t.BegunMs))))
+		}
+		return ui.PanelRow{
+			Buttons: []ui.Opener{UnlockButton(a, t)},
+			ID:      strconv.FormatUint(t.Id, 10), Acts: taskButtons(a.Page, t, ui.GroupNamed(a.Status, t.Machine).GetTags()), Cells: []ui.PanelCell{
+				{Text: operationTitle(a.Page, t), Reason: t.Detail},
+				a.NameCell(t.Machine), taskState(a.Page, t), began,
+				ui.TextCell(cmp.Or(t.By, a.T("the cluster itself"))),
+			},
+		}
+	}
+	var ended []*apipb.TaskInfo
+	count := 0
+	for _, t := range all {
+		if hasEnded(t) {
+			ended = append(ended, t)
+		} else if count++; count <= ui.PageRows {
+			open.Rows = append(open.Rows, row(t))
+		}
+	}
+	if count > ui.PageRows {
+		open.Notes = []string{a.T("and %d more", count-ui.PageRows) + ": `clusterctl task list --running`"}
+	}
+	a.Health = ui.Health{
+		Sign: "well", Title: a.T("%d tasks in progress", count), Texts: []string{a.T("Tasks continue when you close the page.")},
+	}
+	if slices.ContainsFunc(all, waitsForKey) {
+		a.Health.Sign = "risk"
+	}
+	a.ShowPanels(open)
+	if jobs := a.Server.Jobs.StartedBy(a.User); len(jobs) > 0 {
+		own := ui.Panel{ID: "jobs", Title: a.T("Your forms on this node"), Columns: a.Headings("Form", "State", "Started")}
+		for _, j := range jobs[:min(maxOwnJobs, len(jobs))] {
+			own.Rows = append(own.Rows, ui.PanelRow{
+				ID: j.ID, Cells: append(a.JobCells(j), ui.PanelCell{AtMs: j.Began.UnixMilli()}), Buttons: a.JobButtons(j),
+			})
+		}
+		a.ShowPanels(own)
+	}
+	slices.Reverse(ended)
+	history := ui.Panel{
+		ID: "ended", Title: a.T("Ended"), Columns: columns, Empty: a.T("There are none."), Search: a.T("VM, operation or user"),
+	}
+	ui.ShowPaged(a, history, ended, func(t *apipb.TaskInfo) []string {
+		return []string{t.Machine, t.Operation, operationTitle(a.Page, t), t.State, a.Word(t.State), t.By}
+	}, row)
+	return nil
+}
+
+// maxOwnJobs limits the user's jobs on the page of tasks.
+const maxOwnJobs = 10
+
+// taskBar is the list of the operations in progress at the bottom of every page.
+type taskBar struct {
+	Count   int
+	Preview string // describes the first tasks while the list is collapsed
+	Rows    []ui.PanelRow
+}
+
+// maxInBar limits the tasks that the bar lists.
+const maxInBar = 8
+
+// openTasks is what the bar needs from the cluster.
+type openTasks struct {
+	Tasks []*apipb.TaskInfo
+	tags  map[string][]string // by VM; only read for a user whose rights depend on tags
+}
+
+func readOpenTasks(ctx context.Context, api ui.Service, u ui.User) (openTasks, error) {
+	res, err := ui.Message(api.TaskList(ctx, connect.NewRequest(&apipb.TaskListRequest{})))
+	open := openTasks{Tasks: slices.DeleteFunc(res.GetTasks(), hasEnded), tags: map[string][]string{}}
+	if len(open.Tasks) > 0 && len(u.Grants.All()) > 0 {
+		s, _ := ui.Message(api.Status(ctx, connect.NewRequest(&apipb.StatusRequest{}))) // without it, the tasks have no buttons
+		for _, g := range s.GetGroups() {
+			open.tags[g.Name] = g.Tags
+		}
+	}
+	return open, err
+}
+
+// InProgress returns the latest known tasks in progress that a user may see.
+func InProgress(server *ui.Server, u ui.User) ui.Reading[openTasks] {
+	return ui.Cached(server, u, "", func(ctx context.Context, api ui.Service) (openTasks, error) { return readOpenTasks(ctx, api, u) })
+}
+
+// taskBarOf returns the bar for a page, or nil if nothing is in progress or the tasks cannot be read.
+func taskBarOf(server *ui.Server, p *ui.Page) *taskBar {
+	if path, _, _ := strings.Cut(p.Path, "?"); p.User.Name == "" || path == "/tasks" {
+		return nil
+	}
+	found := InProgress(server, p.User)
+	bar := &taskBar{}
+	var preview []string
+	if !found.Late && !p.Status.GetStale() { // without quorum the last result would stay for a minute
+		bar.Count = len(found.Value.Tasks)
+	}
+	for _, t := range found.Value.Tasks[:min(maxInBar, bar.Count)] {
+		state := taskState(p, t)
+		preview = append(preview, t.Machine+": "+strings.ToLower(operationTitle(p, t))+", "+state.Text)
+		bar.Rows = append(bar.Rows, ui.PanelRow{
+			ID: strconv.FormatUint(t.Id, 10), Acts: taskButtons(p, t, found.Value.tags[t.Machine]),
+			Cells: []ui.PanelCell{{Text: t.Machine, Detail: operationTitle(p, t)}, state},
+		})
+	}
+	for _, j := range server.Jobs.StartedBy(p.User) {
+		if !j.Ended() && p.Path != "/job?id="+ui.Escape(j.ID) {
+			bar.Count++
+			bar.Rows = append(bar.Rows, ui.PanelRow{ID: j.ID, Cells: p.JobCells(j), Buttons: p.JobButtons(j)})
+			preview = append(preview, p.T(j.Title))
+		}
+	}
+	if bar.Preview = strings.Join(preview, "; "); bar.Count == 0 {
+		return nil
+	}
+	return bar
+}

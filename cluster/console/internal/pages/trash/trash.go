@@ -1,0 +1,137 @@
+package trash
+
+import (
+	"cmp"
+	"slices"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+	"quorate/cluster/console/internal/vmstart"
+	"quorate/internal/trash"
+)
+
+// discardedText says what an entry of the trash holds.
+func discardedText(p *ui.Page, e *apipb.TrashEntry) string {
+	switch e.GetKind() {
+	case trash.Deleted:
+		return p.T("the deleted VM")
+	case trash.Replaced:
+		return p.T("the VM before a restore")
+	case trash.Reverted:
+		return p.T("its state before the return to %s", e.Checkpoint)
+	}
+	return p.T("its disk %s", e.GetDisk())
+}
+
+func trashPage(a ui.Request) error {
+	p := ui.Panel{
+		ID: "trash", Title: a.T("Trash"), Columns: a.Headings("VM", "What", "Discarded", "Kept until", "Size"), Search: a.T("VM or volume"),
+		Empty: a.T("Deleted VMs and disks, and what a restore replaces, are kept here for a while."),
+		RootOnly: []ui.Fact{
+			{Name: a.T("Delete everything now:"), Text: "clusterctl trash empty"},
+			{Name: a.T("Keep entries for less time:"), Text: "clusterctl trash set --keep 1d"},
+		},
+	}
+	res := ui.ReadPart(a, &p, ui.Service.TrashList, &apipb.TrashListRequest{})
+	for _, text := range res.GetUnreadable() {
+		p.Faults = append(p.Faults, a.T("This cannot be read: %s", i18n.Reported(text)))
+	}
+	entries := res.GetEntries()
+	slices.Reverse(entries)
+	a.Health = ui.Health{Sign: "well", Title: a.T("%d entries are in the trash.", len(entries))}
+	switch {
+	case res == nil:
+		a.Health = ui.Health{Sign: "risk", Title: a.T("The state of %s is not known.", a.T("the trash"))}
+	case res.KeepMs == 0:
+		a.Health.Texts = []string{a.T("The trash is off: what is deleted cannot be restored.")}
+	default:
+		a.Health.Texts = []string{a.T("An entry is kept for %s, or until its volume needs the space.", a.SpanText(res.KeepMs))}
+	}
+	a.OfferButtons(a.Opener("trash-keep", a.T("Keep entries longer")))
+	ui.ShowPaged(a, p, entries, func(e *apipb.TrashEntry) []string { return []string{e.Machine, e.Volume} },
+		func(e *apipb.TrashEntry) ui.PanelRow {
+			size := ui.SizeCell(e.Bytes)
+			size.Detail = e.Volume
+			return ui.PanelRow{
+				ID:      e.Volume + "/" + e.Id,
+				Cells:   []ui.PanelCell{ui.TextCell(e.Machine), ui.TextCell(discardedText(a.Page, e)), {AtMs: e.AtMs}, {AtMs: e.ExpiresMs}, size},
+				Buttons: []ui.Opener{a.Opener("trash-restore", a.T("Restore"), "entry", e.Id, "volume", e.Volume)},
+			}
+		})
+	return nil
+}
+
+var restoreFromTrash = ui.Wizard{
+	Title: "Restore from the trash", Intro: "Whatever the restored entry replaces goes to the trash itself.",
+	ByTag: true, Back: ui.BackTo("/trash"),
+	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
+		res, err := ui.ReadNow(a, ui.Service.TrashList, &apipb.TrashListRequest{Volume: in.Get("volume")})
+		i := slices.IndexFunc(res.GetEntries(), func(e *apipb.TrashEntry) bool { return e.Id == in.Get("entry") })
+		if i < 0 {
+			return nil, cmp.Or(err, i18n.Fault("the trash has no entry %q", in.Get("entry")))
+		}
+		e, fields := res.Entries[i], []ui.Field{ui.Carried(in, "entry"), ui.Carried(in, "volume")}
+		if e.Kind == trash.Deleted || e.Kind == trash.Replaced {
+			fields = append(fields, ui.Field{Name: "vm", Kind: "hidden", Value: e.Machine, IsSubject: true},
+				ui.Field{Name: "as", Label: "Name of the VM", Hint: "Empty: the name that it had.", Kind: "text"},
+				ui.Field{Name: "replace", Label: "Replace the VM that has this name now", Kind: "tick"}, vmstart.Field(a.Page, false))
+		}
+		return fields, nil
+	},
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		request := func(check bool) *apipb.TrashRestoreRequest {
+			return &apipb.TrashRestoreRequest{
+				Place: vmstart.Place(in),
+				Entry: in.Get("entry"), Volume: in.Get("volume"), NewName: in.Get("as"), Replace: in.Ticked("replace"), Check: check,
+			}
+		}
+		res, err := ui.ReadNow(a, ui.Service.TrashRestore, request(true))
+		if err != nil {
+			return ui.Plan{}, err
+		}
+		p := ui.Plan{
+			Title: a.T("Restore %s from the trash?", res.Name), PointMs: res.Entry.GetAtMs(),
+			Facts: []ui.Fact{{Name: a.T("What"), Text: discardedText(a.Page, res.Entry)}},
+			Command: ui.Clusterctl("trash restore", in.Get("entry")).With("--volume", in.Get("volume")).With("--as", in.Get("as")).
+				When(in.Ticked("replace"), "--replace"),
+			Run: ui.Reporting(ui.Service.TrashRestore, request(false), func(res *apipb.TrashRestoreResponse) ui.Outcome {
+				end := ui.Outcome{Text: i18n.Say("%s was restored.", res.Name), Made: res.Name, ShowsPage: true}
+				for _, text := range res.Warnings {
+					end.Facts = append(end.Facts, ui.Fact{Name: a.T("Warning"), Text: a.ReportedText(text)})
+				}
+				return end
+			}),
+		}
+		if in.Get("on") != "" { // only a whole VM has that field
+			p.Command = p.Command.And(vmstart.Flag(vmstart.Place(in)))
+		}
+		if res.NewIdentity {
+			p.Facts = append(p.Facts, ui.Fact{
+				Name: a.T("Identity"), Text: a.T("a new UUID and new MAC addresses, because another VM has the old ones"),
+			})
+		}
+		if res.NotKept != "" {
+			p.Warning = a.T("The current state of %s will be lost: %s", res.Name, i18n.Reported(res.NotKept))
+		} else if res.Replaces {
+			p.Warning = a.T("The current state of %s goes to the trash.", res.Name)
+		}
+		return p, nil
+	},
+}
+
+var setTrashTime = ui.Wizard{
+	Title: "Keep entries longer", Intro: "Only root on a node can shorten the time, with `clusterctl trash set`.",
+	AtOnce: true, Back: ui.BackTo("/trash"),
+	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
+		res, err := ui.ReadNow(a, ui.Service.TrashList, &apipb.TrashListRequest{})
+		return []ui.Field{ui.DurationField(ui.Field{Name: "keep", Label: "Keep", Hint: "As in 12h or 30d.", Must: true}, res.GetKeepMs())}, err
+	},
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		keep := in.Millis("keep")
+		return ui.Plan{
+			Title: a.T("Keep entries for %s?", a.SpanText(keep)), Command: ui.Clusterctl("trash set").With("--keep", ui.DurationValue(keep)),
+			Run: ui.Calling(ui.Service.TrashSet, &apipb.TrashSetRequest{KeepMs: &keep}, ui.SettingsChanged),
+		}, nil
+	},
+}

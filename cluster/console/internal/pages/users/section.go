@@ -1,0 +1,36 @@
+// Package users has the pages and forms of the web console for users, their roles and their directories.
+package users
+
+import (
+	"embed"
+	"html/template"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/ui"
+)
+
+//go:embed *.html
+var templates embed.FS
+
+// Section lists what the package adds to the console.
+var Section = ui.Section{
+	Views: map[string]ui.View{
+		"/users": {File: "users.html", Build: usersPage},
+	},
+	Wizards: map[string]ui.Wizard{
+		"user-add":           addUser,
+		"user-roles":         setUserRoles,
+		"user-password":      resetUserPassword,
+		"user-disable":       disableUser,
+		"user-enable":        enableUser,
+		"user-remove":        removeUser,
+		"user-second-factor": resetSecondFactor,
+		"sign-in-policy":     setSignInPolicy,
+		"directory-check":    checkDirectory,
+	},
+	Templates: templates,
+	Functions: template.FuncMap{
+		"roleTexts":            func(p ui.Page, grants []*apipb.GrantInfo) []string { return roleTexts(&p, grants) },
+		"whoNeedsSecondFactor": func(p ui.Page, role string) string { return whoNeedsSecondFactor(&p, role) },
+	},
+}

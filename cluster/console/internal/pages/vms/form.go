@@ -1,0 +1,272 @@
+package vms
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+	"quorate/internal/quantity"
+)
+
+// vmForm describes a wizard for the VM that the field "name" holds.
+type vmForm struct {
+	title, intro      string
+	operators, atOnce bool
+	tab               string // of the VM's page, to which the wizard returns
+	leavesPage        bool   // the wizard returns to the list instead
+	fields            func(a ui.Request, in ui.Input, m *vmDetails) ([]ui.Field, error)
+	prepare           func(a ui.Request, in ui.Input, m *vmDetails) (ui.Plan, error)
+}
+
+func (f vmForm) wizard() ui.Wizard {
+	load := func(a ui.Request, in ui.Input) (*vmDetails, error) {
+		m, err := loadVM(a, in.Get("name"))
+		if err == nil && !a.AdministersVM(m.Tags) && (!f.operators || !a.OperatesVM(m.Tags)) {
+			err = ui.ErrRole
+		}
+		return m, err
+	}
+	return ui.Wizard{
+		Title: f.title, Intro: f.intro, Operators: f.operators, ByTag: true, AtOnce: f.atOnce,
+		Back: func(in ui.Input) string {
+			if f.leavesPage {
+				return "/machines"
+			}
+			return vmPath(in.Get("name"), f.tab)
+		},
+		Fields: func(a ui.Request, in ui.Input) (fields []ui.Field, err error) {
+			m, err := load(a, in)
+			if err != nil {
+				return nil, err
+			}
+			if a.Health.Title = m.Name + ": " + a.T(f.title); f.fields != nil {
+				fields, err = f.fields(a, in, m)
+			}
+			return append(fields, ui.Carried(in, "name")), err
+		},
+		Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+			m, err := load(a, in)
+			if err != nil {
+				return ui.Plan{}, err
+			}
+			p, err := f.prepare(a, in, m)
+			p.Title = cmp.Or(p.Title, m.Name+": "+a.T(f.title))
+			return p, err
+		},
+	}
+}
+
+// vmSetting is a field whose name is also a flag of clusterctl.
+type vmSetting struct {
+	ui.Field
+	// read puts a value into a request, and returns the values of the flag.
+	read func(value string) ([]string, error)
+}
+
+// vmEdit is a request that is being built from settings.
+type vmEdit struct {
+	settings []vmSetting
+	command  ui.Command // without the flags
+	run      ui.Work
+}
+
+// editing completes a form that shows current settings and sends only the changed ones. The form carries the values that it
+// began with, so that it does not undo what another user has changed meanwhile.
+func (f vmForm) editing(edit func(a ui.Request, in ui.Input, m *vmDetails) (vmEdit, error), subjects ...string) ui.Wizard {
+	f.atOnce, f.tab = true, "settings"
+	f.fields = func(a ui.Request, in ui.Input, m *vmDetails) ([]ui.Field, error) {
+		e, err := edit(a, in, m)
+		fields := append(fieldsOfSettings(e.settings), ui.Field{Name: "was", Kind: "hidden", Value: e.before(in).Encode()})
+		for _, name := range subjects {
+			fields = append(fields, ui.Carried(in, name))
+		}
+		return fields, err
+	}
+	f.prepare = func(a ui.Request, in ui.Input, m *vmDetails) (ui.Plan, error) {
+		e, err := edit(a, in, m)
+		if err != nil {
+			return ui.Plan{}, err
+		}
+		flags, facts, err := readSettings(a.Page, e.settings, in, e.before(in))
+		if err == nil && len(flags) == 0 {
+			err = i18n.Fault("there is nothing to apply: no setting was changed")
+		}
+		return ui.Plan{Facts: facts, Command: e.command.And(flags), Run: e.run}, err
+	}
+	return f.wizard()
+}
+
+func (e vmEdit) before(in ui.Input) url.Values {
+	was, _ := url.ParseQuery(in.Get("was")) // a value that is missing is replaced by the current one
+	for _, s := range e.settings {
+		if !was.Has(s.Name) {
+			was.Set(s.Name, strings.TrimSpace(s.Value))
+		}
+	}
+	return was
+}
+
+func fieldsOfSettings(settings []vmSetting) (fields []ui.Field) {
+	for _, s := range settings {
+		fields = append(fields, s.Field)
+	}
+	return fields
+}
+
+// readSettings reads the submitted values that differ from before. It returns them as flags, and as facts for the plan.
+func readSettings(p *ui.Page, settings []vmSetting, in ui.Input, before url.Values) (flags ui.Command, facts []ui.Fact, err error) {
+	for _, s := range settings {
+		value := strings.ReplaceAll(in.Get(s.Name), "\r\n", "\n") // browsers send the lines of a text with CRLF
+		if in[s.Name] == nil || value == before.Get(s.Name) {
+			continue
+		}
+		words, err := s.read(value)
+		if err != nil {
+			return nil, nil, i18n.Fault("%s: %s", p.T(s.Label), err)
+		}
+		for _, word := range words {
+			if s.Kind == "tick" || s.Offers("true") { // a boolean flag takes its value only after "="
+				flags = flags.WithSwitch("--"+s.Name, word == "true")
+			} else {
+				flags = flags.WithValue("--"+s.Name, word)
+			}
+		}
+		switch s.Kind {
+		case "choice":
+			value = ui.OptionText(s.Options, value)
+		case "tick":
+			value = p.YesIf(value != "")
+		}
+		facts = append(facts, ui.Fact{Name: p.T(s.Label), Text: cmp.Or(value, p.T("none"))})
+	}
+	return flags, facts, nil
+}
+
+// textSetting passes a value on as it is. It is a line of text unless the field has another kind.
+func textSetting(f ui.Field, set func(string)) vmSetting {
+	f.Kind = cmp.Or(f.Kind, "text")
+	return vmSetting{f, func(value string) ([]string, error) {
+		set(value)
+		return []string{value}, nil
+	}}
+}
+
+// booleanSetting is a tick, or a choice among booleanOptions.
+func booleanSetting(f ui.Field, set func(bool)) vmSetting {
+	return vmSetting{f, func(value string) ([]string, error) {
+		on := value != "" && value != "false"
+		set(on)
+		return []string{strconv.FormatBool(on)}, nil
+	}}
+}
+
+// parsedSetting is a quantity. An empty value means 0, which the flag spells as zero.
+func parsedSetting(f ui.Field, zero string, parse func(string) (int64, error), format func(int64) string, set func(int64)) vmSetting {
+	f.Kind = cmp.Or(f.Kind, "text")
+	return vmSetting{f, func(value string) ([]string, error) {
+		if value == "" {
+			set(0)
+			return []string{zero}, nil
+		}
+		n, err := parse(value)
+		set(n)
+		return []string{format(n)}, err
+	}}
+}
+
+func numberSetting(f ui.Field, zero string, set func(int64)) vmSetting {
+	f.Kind, f.Min = "number", 1
+	return parsedSetting(f, zero, ui.ParseNumber, numberOrEmpty, set)
+}
+
+// memorySetting sets MiB.
+func memorySetting(f ui.Field, set func(int64)) vmSetting {
+	return parsedSetting(f, "none", parseMemory, ui.ExactSize, func(bytes int64) { set(bytes >> 20) })
+}
+
+func parseMemory(text string) (int64, error) {
+	size, err := quantity.Size(text, quantity.Memory)
+	if err == nil && size < 1<<20 {
+		err = i18n.Fault("%q is less than 1 MiB of memory", text)
+	}
+	return size >> 20 << 20, err
+}
+
+func diskSizeSetting(f ui.Field, set func(int64)) vmSetting {
+	return parsedSetting(f, "0", func(text string) (int64, error) { return quantity.Size(text, quantity.Disk) }, ui.ExactSize, set)
+}
+
+// durationSetting sets milliseconds.
+func durationSetting(f ui.Field, set func(int64)) vmSetting {
+	return parsedSetting(f, "0", func(text string) (int64, error) {
+		d, err := quantity.Time(text)
+		return d.Milliseconds(), err
+	}, ui.DurationValue, set)
+}
+
+// splitAt splits a text at the separators. It trims the parts, and drops the empty ones.
+func splitAt(text, separators string) (parts []string) {
+	for part := range strings.FieldsFuncSeq(text, func(r rune) bool { return strings.ContainsRune(separators, r) }) {
+		if part = strings.TrimSpace(part); part != "" {
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
+
+// tagsSetting separates tags by commas. If one of the current tags contains a comma, it takes one on each line.
+func tagsSetting(f ui.Field, current []string, set func([]string)) vmSetting {
+	separators := ",\n"
+	f.Name, f.Label, f.Kind, f.Value = "tag", i18n.Say("Tags").Text, "text", strings.Join(current, ", ")
+	if strings.Contains(strings.Join(current, ""), ",") {
+		separators, f.Kind, f.Value, f.Hint = "\n", "lines", strings.Join(current, "\n"), i18n.Say("One on each line.").Text
+	}
+	return vmSetting{f, func(value string) ([]string, error) {
+		tags := splitAt(value, separators)
+		if set(tags); len(tags) == 0 {
+			return []string{""}, nil
+		}
+		return tags, cluster.CheckTags(tags...)
+	}}
+}
+
+// namesSetting is an ordered list of names. empty is how the flag spells an empty list.
+func namesSetting(f ui.Field, current []string, empty string, set func([]string)) vmSetting {
+	f.Kind, f.Value = "text", strings.Join(current, ", ")
+	return vmSetting{f, func(value string) ([]string, error) {
+		all := splitAt(value, ",;")
+		set(all)
+		return []string{cmp.Or(strings.Join(all, ","), empty)}, nil
+	}}
+}
+
+// changingVM returns work that changes a VM, and says when the change applies.
+func changingVM(r *apipb.VmChangeRequest) ui.Work {
+	return func(ctx context.Context, api ui.Service, _ func(i18n.Phrase)) (ui.Outcome, error) {
+		if set := r.GetSet(); set != nil && proto.Size(set.Hardware) == 0 {
+			set.Hardware = nil // a cluster in an earlier format refuses even an empty one
+		}
+		res, err := ui.Message(api.VmChange(ctx, connect.NewRequest(r)))
+		text := i18n.Say("%s was changed.", r.Name)
+		switch {
+		case len(res.GetWaits()) > 0 && res.Why != "":
+			text = i18n.Say("%s gets the change at its next start: %s.", r.Name, res.Why)
+		case len(res.GetWaits()) > 0:
+			text = i18n.Say("%s gets the change at its next start.", r.Name)
+		case res.GetTrash() != "":
+			text = i18n.Say("%s was changed. The file of the disk is in the trash.", r.Name)
+		case res.GetRunning():
+			text = i18n.Say("%s was changed. The change applies now.", r.Name)
+		}
+		return ui.Outcome{Text: text, Made: r.Name}, err
+	}
+}

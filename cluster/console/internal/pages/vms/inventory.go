@@ -1,0 +1,58 @@
+package vms
+
+import (
+	"context"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/access"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/api/apipb/apipbconnect"
+	"quorate/cluster/console/internal/ui"
+)
+
+func inventoryClient(server *ui.Server) apipbconnect.InventoryServiceClient {
+	return apipbconnect.NewInventoryServiceClient(server.TransportOf(ui.User{Role: access.Reader}), "http://clusterd")
+}
+
+// vmInventory returns the VMs on the volumes that the user may see.
+func vmInventory(a ui.Request) (visible []*apipb.VmInventoryEntry) {
+	all := ui.CachedForAll(a.Server, func(ctx context.Context) *apipb.VmInventoryResponse {
+		res, _ := ui.Message(inventoryClient(a.Server).VmInventory(ctx, connect.NewRequest(&apipb.VmInventoryRequest{})))
+		return res // on error, pages have no descriptions and templates
+	})
+	for _, e := range all.GetMachines() {
+		if a.User.Caller().RoleFor(e.Tags).Includes(access.Reader) {
+			visible = append(visible, e)
+		}
+	}
+	return visible
+}
+
+// fetchVMUsage returns the usage of the running VMs by name. It is empty if the call fails.
+func fetchVMUsage(server *ui.Server, ctx context.Context) map[string]*apipb.VmUsageInfo {
+	res, _ := ui.Message(inventoryClient(server).VmUsage(ctx, connect.NewRequest(&apipb.VmUsageRequest{})))
+	byName := map[string]*apipb.VmUsageInfo{}
+	for _, u := range res.GetMachines() {
+		byName[u.Name] = u
+	}
+	return byName
+}
+
+func vmUsage(server *ui.Server) map[string]*apipb.VmUsageInfo {
+	return ui.CachedForAll(server, func(ctx context.Context) map[string]*apipb.VmUsageInfo { return fetchVMUsage(server, ctx) })
+}
+
+// vmBackupStanding returns the backup status of a VM, or nil if it is not known.
+func vmBackupStanding(server *ui.Server, name string) *apipb.BackupStanding {
+	all := ui.CachedForAll(server, func(ctx context.Context) *apipb.BackupStatusResponse {
+		res, _ := ui.Message(server.Client(ui.User{Role: access.Reader}).BackupStatus(ctx, connect.NewRequest(&apipb.BackupStatusRequest{})))
+		return res
+	})
+	for _, b := range all.GetMachines() {
+		if b.Machine == name {
+			return b
+		}
+	}
+	return nil
+}

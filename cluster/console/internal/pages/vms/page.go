@@ -1,0 +1,306 @@
+package vms
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/pages/backups"
+	"quorate/cluster/console/internal/pages/migrations"
+	"quorate/cluster/console/internal/pages/tasks"
+	"quorate/cluster/console/internal/ui"
+	"quorate/resources/vm"
+)
+
+// vmDetails is a VM or a template.
+type vmDetails struct {
+	*apipb.VmShowResponse
+	Name   string
+	Tags   []string
+	Config vm.Settings // what its next start uses
+	// Unreadable is why Config is not known, or nil.
+	Unreadable error
+}
+
+// loadVM reads a VM. A highly available VM is returned even if its volume cannot be read.
+func loadVM(a ui.Request, name string) (*vmDetails, error) {
+	g := ui.GroupNamed(a.Status, name)
+	if name == "" || g != nil && !ui.IsMachine(g) {
+		return nil, i18n.Fault("there is no VM %q", name)
+	}
+	m := &vmDetails{VmShowResponse: &apipb.VmShowResponse{Group: g}, Unreadable: i18n.Fault("There is no quorum.")}
+	if g == nil || !a.Status.Stale {
+		res, err := ui.Message(a.API.VmShow(a.Ctx, connect.NewRequest(&apipb.VmShowRequest{Name: name})))
+		if m.Unreadable = err; err == nil {
+			m.VmShowResponse = res
+			if m.Config, err = vm.Parse([]byte(res.Settings)); m.Config.MemoryMiB == 0 { // a form can mend other invalid values
+				m.Unreadable = err
+			}
+		} else if g == nil {
+			return nil, err
+		}
+	}
+	if m.Name, m.Tags = name, m.Config.Tags; m.Group != nil {
+		m.Name, m.Tags = m.Group.Name, m.Group.Tags
+	}
+	return m, nil
+}
+
+// Runs reports whether the VM has a process whose screen can be shown.
+func (m *vmDetails) Runs() bool {
+	return slices.Contains([]string{"online", "paused", "stopping"}, m.Group.GetState())
+}
+
+// ConfiguredMemory returns the memory in the VM's settings, in bytes.
+func (m *vmDetails) ConfiguredMemory() int64 { return m.Config.MemoryMiB << 20 }
+
+func (m *vmDetails) isReplica(r *apipb.ReplicaInfo) bool { return r.Machine == m.Name }
+
+// isStopped reports whether the VM is off and has no saved state.
+func (m *vmDetails) isStopped() bool { return m.Group == nil || m.Group.State == "offline" }
+
+// Wizard returns the path of a wizard for this VM, with further names and values of its query.
+func (m *vmDetails) Wizard(name string, pairs ...string) string {
+	path := "/wizard?do=" + name + "&name=" + ui.Escape(m.Name)
+	for pair := range slices.Chunk(pairs, 2) {
+		path += "&" + pair[0] + "=" + ui.Escape(pair[1])
+	}
+	return path
+}
+
+// vmPath returns the path of a tab of a VM's page. The overview has no name.
+func vmPath(name, tab string) string {
+	if tab == "" {
+		return "/machine?name=" + ui.Escape(name)
+	}
+	return "/machine?name=" + ui.Escape(name) + "&tab=" + tab
+}
+
+type machineView struct {
+	*vmDetails
+	Tab  string
+	Tabs []ui.MenuItem
+	// Operates and Administers report which buttons the user gets. Both are false without quorum.
+	Operates, Administers bool
+	Acts, MoreActs        []ui.Button
+	Forms                 []ui.Opener // in the menu, after MoreActs
+	copiesDisks           bool        // the VM started before its disks were copied, and cannot be moved yet
+
+	// The overview.
+	Move       *migrations.Progress
+	Charts     []vmChart
+	Day        bool // the charts cover a day instead of an hour
+	LastBackup *apipb.BackupStanding
+	Replica    *apipb.ReplicaInfo // nil if the VM is not replicated
+	Why        *apipb.ExplainResponse
+	Places     []*apipb.NodeVerdict // the nodes on which it does not run now, the best first
+
+	Sections    []vmSection
+	Pending     []vmPendingChange
+	Checkpoints *checkpointsView // nil without quorum
+	Backups     *backups.View    // nil without quorum
+	Events      []*apipb.Event
+	ShowsLog    bool
+	Log         string // the end of the serial console's output, or why it cannot be read
+}
+
+// LagSeconds returns the replica's lag in seconds.
+func (v *machineView) LagSeconds() int64 { return v.Replica.GetLagMs() / 1000 }
+
+func machine(a ui.Request) error {
+	m, err := loadVM(a, a.Query.Get("name"))
+	if err != nil {
+		return err
+	}
+	v := &machineView{
+		vmDetails: m, Operates: a.OperatesVM(m.Tags) && !a.Status.Stale, Administers: a.AdministersVM(m.Tags) && !a.Status.Stale,
+		Pending: vmPendingChanges(a.Page, m.Waits),
+	}
+	a.View = v
+	v.chooseTab(a)
+	g := m.Group
+	if g != nil && v.Tab == "" {
+		v.fillOverview(a)
+	}
+	switch {
+	case g != nil:
+		a.Health = machineHealth(a.Page, g, v.Why)
+		a.Explain(g.Name, "machine", "stop-timeout")
+		v.Acts, a.Health.Acts = a.Health.Acts, nil // the page has its own toolbar
+		v.showDiskCopy(a)
+	case m.Template:
+		a.Health = ui.Health{Sign: "well", Title: a.T("%s is a template.", m.Name)}
+	default:
+		a.Health = ui.Health{Sign: "well", Title: a.T("%s is not highly available.", m.Name)}
+	}
+	v.fillMenu(a)
+	switch {
+	case v.Tab == "settings":
+		v.Sections = vmSections(a.Page, m, v.Administers)
+	case v.Tab == "history":
+		v.readLog(a)
+		v.Events, err = a.History(m.Name)
+	case a.Status.Stale:
+	case v.Tab == "checkpoints":
+		v.Checkpoints = checkpointsOf(a, g)
+	case v.Tab == "backups":
+		v.Backups = backups.OfVM(a, g)
+	}
+	return err
+}
+
+// showDiskCopy says that the VM still depends on the source of its disks.
+func (v *machineView) showDiskCopy(a ui.Request) {
+	open := tasks.InProgress(a.Server, a.User).Value.Tasks
+	i := slices.IndexFunc(open, func(t *apipb.TaskInfo) bool { return t.Machine == v.Name && t.Operation == "disk-copy" })
+	if v.copiesDisks = i >= 0 && !a.Status.Stale; !v.copiesDisks {
+		return
+	}
+	if a.Health.Sign == "well" {
+		a.Health.Sign = "busy"
+	}
+	a.Health.Texts = append(a.Health.Texts, a.T("Its disks are still being copied. Until that ends, it cannot be migrated or backed up."))
+	a.OfferButtons(tasks.UnlockButton(a, open[i]))
+	v.Acts = slices.DeleteFunc(v.Acts, func(button ui.Button) bool { return button.Name == "migrate" })
+}
+
+func (v *machineView) chooseTab(a ui.Request) {
+	tabs := []ui.Option{{Text: a.T("Overview")}, {Value: "settings", Text: a.T("Settings")}}
+	if v.Group != nil {
+		tabs = append(tabs, ui.Option{Value: "checkpoints", Text: a.T("Checkpoints")}, ui.Option{Value: "backups", Text: a.T("Backups")},
+			ui.Option{Value: "history", Text: a.T("History")})
+	}
+	if asked := a.Query.Get("tab"); (ui.Field{Options: tabs}).Offers(asked) {
+		v.Tab = asked
+	}
+	for _, t := range tabs {
+		v.Tabs = append(v.Tabs, ui.MenuItem{Path: vmPath(v.Name, t.Value), Name: t.Text, Current: t.Value == v.Tab})
+	}
+}
+
+// fillOverview leaves out the parts that cannot be read.
+func (v *machineView) fillOverview(a ui.Request) {
+	g := v.Group
+	var cancel context.CancelFunc
+	a.Ctx, cancel = context.WithTimeout(a.Ctx, ui.PartTime)
+	defer cancel()
+	if g.MigratingTo != "" && !a.Status.Stale {
+		v.Move, _ = migrations.ProgressOfVM(a, g.Name)
+	}
+	if v.Why, _ = a.Why(g.Name); v.Why != nil {
+		v.Places = slices.DeleteFunc(append([]*apipb.NodeVerdict{{Node: v.Why.Best, Why: v.Why.Why}}, v.Why.Nodes...),
+			func(n *apipb.NodeVerdict) bool { return n.Node == "" || n.Node == g.Owner && v.Runs() })
+	}
+	var usage *apipb.VmUsageInfo
+	if v.Runs() {
+		usage = vmUsage(a.Server)[g.Name]
+	}
+	v.Day = a.Query.Get("range") == "day"
+	v.Charts, v.LastBackup = vmCharts(a, g, usage, v.Day), vmBackupStanding(a.Server, g.Name)
+	if i := slices.IndexFunc(a.Status.Replicas, v.isReplica); i >= 0 {
+		v.Replica = a.Status.Replicas[i]
+	}
+}
+
+// fillMenu adds the actions that are needed less often.
+func (v *machineView) fillMenu(a ui.Request) {
+	offer := func(allowed bool, wizard, says string) {
+		if allowed {
+			v.Forms = append(v.Forms, ui.Opener{Path: v.Wizard(wizard), Says: says})
+		}
+	}
+	g, admin := v.Group, v.Administers
+	settled := g != nil && g.MigratingTo == "" && g.StorageTo == ""
+	online := settled && g.State == "online"
+	if online {
+		restart, reset := ui.GroupButton(g, "vm-restart", a.T("Restart")), ui.GroupButton(g, "vm-reset", a.T("Reset"))
+		restart.Loses = a.T("This shuts %s down and starts it again, with its current settings.", g.Name)
+		reset.Loses = a.T("This presses the reset button of %s. Data that it has not written to its disks is lost.", g.Name)
+		v.MoreActs = []ui.Button{restart, reset, ui.GroupButton(g, "vm-pause", a.T("Pause the VM")), ui.GroupButton(g, "save", a.T("Save"))}
+	}
+	if g.GetStorageTo() != "" {
+		v.Acts = append(v.Acts, ui.GroupButton(g, "vm-move-cancel", a.T("Cancel the move to %s", g.StorageTo)))
+		v.Acts[len(v.Acts)-1].Same = ui.Clusterctl("vm move-storage", g.Name).WithFlag("--cancel")
+	}
+	if g.GetSavedMs() != 0 {
+		discard := ui.GroupButton(g, "vm-discard", a.T("Discard the saved state"))
+		discard.Loses = a.T("%s boots at its next start, as after a power failure. Data that is only in its saved memory is lost.", g.Name)
+		v.MoreActs = append(v.MoreActs, discard)
+	}
+	offer(online && !v.copiesDisks && len(a.Status.Nodes) > 1, "vm-migrate", a.T("Migrate with options"))
+	offer(settled && ui.IsOff(g) && len(a.Status.Nodes) > 1, "vm-start", a.T("Start on a node"))
+	offer(settled && ui.IsOff(g) && len(a.Status.Nodes) > 1, "vm-owner", a.T("Change the owner"))
+	offer(settled && !v.copiesDisks && len(a.Status.Volumes) > 1, "move", a.T("Move to another volume"))
+	offer(admin && a.Administers() && g != nil && len(a.Status.Peers) > 0 && !slices.ContainsFunc(a.Status.Replicas, v.isReplica),
+		"replicate", a.T("Replicate"))
+	offer(online, "vm-keys", a.T("Send keys"))
+	offer(admin && g == nil && !v.Template, "protect", a.T("Make it highly available"))
+	offer(admin && (v.isStopped() || g.Checkpoints > 0), "vm-clone", a.T("Clone"))
+	offer(admin && v.isStopped(), "vm-rename", a.T("Rename"))
+	offer(admin && v.isStopped() && !v.Template, "vm-template", a.T("Convert to a template"))
+	offer(admin && v.Template, "vm-template", a.T("Convert to a VM"))
+	offer(admin && g != nil && ui.IsOff(g), "vm-remove", a.T("Remove from the cluster"))
+	offer(admin && (g == nil || ui.IsOff(g)), "delete", a.T("Delete this VM"))
+}
+
+// maxLogBytes is how much of a serial console's output the page shows.
+const maxLogBytes = 16 << 10
+
+// terminalControls matches control sequences (ECMA-48) and control characters other than tabs and line feeds.
+var terminalControls = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]|[^\t\n\P{Cc}]`)
+
+func (v *machineView) readLog(a ui.Request) {
+	if v.ShowsLog = a.Query.Has("log"); !v.ShowsLog {
+		return
+	}
+	ctx, cancel := context.WithTimeout(a.Ctx, ui.PartTime)
+	defer cancel()
+	res, err := ui.Message(a.API.VmShow(ctx, connect.NewRequest(&apipb.VmShowRequest{Name: v.Name, Console: true, ConsoleBytes: maxLogBytes})))
+	if v.Log = terminalControls.ReplaceAllString(strings.ToValidUTF8(string(res.GetConsole()), "\uFFFD"), ""); err != nil {
+		v.Log = i18n.Sentence(i18n.ErrorText(a.Lang, err))
+	}
+}
+
+func machineHealth(p *ui.Page, g *apipb.GroupInfo, why *apipb.ExplainResponse) ui.Health {
+	h := ui.Health{Sign: cmp.Or(ui.SignOf(g.State), "well")}
+	start, off := ui.GroupButton(g, "start", p.T("Start")), ui.GroupButton(g, "off", p.T("Switch off"))
+	start.First, off.Loses = true, p.T("This cuts the power of %s. Data that it has not written to its disks is lost.", g.Name)
+	switch {
+	case g.MigratingTo != "":
+		h.Sign, h.Title = "busy", p.T("%s moves to %s.", g.Name, g.MigratingTo)
+		h.Texts = []string{p.T("It keeps running on %s meanwhile.", g.Owner)}
+		h.Acts = []ui.Button{ui.GroupButton(g, "cancel", p.T("Cancel the migration"))}
+	case g.State == "online":
+		h.Title = p.T("%s runs on %s.", g.Name, g.Owner)
+		h.Acts = ui.MoveButtons(p, g, "migrate", p.T("Live migrate to the best node"), p.T("Live migrate to %s"))
+		h.Acts = append(h.Acts, ui.GroupButton(g, "stop", p.T("Shut down")), off)
+	case ui.IsOff(g):
+		h.Title = p.T("%s is off.", g.Name)
+		if g.State == "saved" {
+			h.Title = p.T("%s is off, and its memory is saved.", g.Name)
+		}
+		if best := why.GetBest(); best != "" {
+			h.Texts = []string{p.T("It would start on %s.", startNode(p.Status, g, best))}
+		}
+		h.Acts = []ui.Button{start}
+	case g.State == "paused" && g.Detail == cluster.PausedOnRequest:
+		h.Sign, h.Title = "risk", p.T("%s is paused.", g.Name)
+		h.Acts = []ui.Button{ui.GroupButton(g, "vm-resume", p.T("Resume the VM")), off}
+		h.Acts[0].First = true
+	default:
+		h.Title = fmt.Sprintf("%s: %s.", g.Name, p.Word(g.State))
+		h.Acts = []ui.Button{off}
+	}
+	if g.Detail != "" && g.State != "online" {
+		h.Texts = append(h.Texts, i18n.Sentence(p.ReportedText(g.Detail)))
+	}
+	return h
+}

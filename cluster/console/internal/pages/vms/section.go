@@ -1,0 +1,152 @@
+// Package vms has the pages and forms of the web console for the list of VMs, the page and the screen of a VM, and the forms
+// that create and change VMs.
+package vms
+
+import (
+	"context"
+	"embed"
+	"html/template"
+	"net/http"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+)
+
+//go:embed *.html
+var templates embed.FS
+
+// Section lists what the package adds to the console.
+var Section = ui.Section{
+	Views: map[string]ui.View{
+		"/machines": {File: "machines.html", Build: machines},
+		"/machine":  {File: "machine.html", Build: machine},
+		"/screen":   {File: "remote.html", Build: screen},
+		"/serial":   {File: "remote.html", Build: serial},
+	},
+	Wizards: map[string]ui.Wizard{
+		"machine":               newMachine,
+		"import":                importMachine,
+		"protect":               protectMachine,
+		"delete":                deleteMachine,
+		"move":                  moveStorage,
+		"checkpoint":            newCheckpoint,
+		"vm-size":               setVMSize,
+		"vm-notes":              setVMNotes,
+		"vm-boot":               setVMBoot,
+		"vm-firmware":           setVMFirmware,
+		"vm-cd":                 changeVMCD,
+		"vm-failover":           setVMFailover,
+		"vm-watch":              setVMWatch,
+		"vm-disk-add":           addVMDisk,
+		"vm-disk-grow":          growVMDisk,
+		"vm-disk-set":           setVMDisk,
+		"vm-disk-remove":        removeVMDisk,
+		"vm-nic-add":            addVMNIC,
+		"vm-nic-set":            setVMNIC,
+		"vm-nic-remove":         removeVMNIC,
+		"vm-clone":              cloneVM,
+		"vm-rename":             renameVM,
+		"vm-template":           convertVMTemplate,
+		"vm-remove":             removeVM,
+		"vm-start":              startVM,
+		"vm-start-anyway":       startVMAnyway,
+		"vm-migrate":            migrateVM,
+		"vm-owner":              changeVMOwner,
+		"vm-keys":               sendVMKeys,
+		"vm-revert":             revertVM,
+		"vm-checkpoints-delete": deleteVMCheckpoints,
+		"vms-start":             startSelectedVMs,
+		"vms-stop":              stopSelectedVMs,
+		"vms-migrate":           migrateSelectedVMs,
+		"vms-backup":            backUpSelectedVMs,
+		"vms-tag":               tagSelectedVMs,
+	},
+	Acts: map[string]ui.Action{
+		"start": {Command: "vm start", Does: i18n.Say("%s was told to start."), State: ui.OfGroup, Do: startOrAsk},
+		"stop":  {Command: "vm shutdown", Does: i18n.Say("%s was told to shut down."), State: ui.OfGroup, Do: shutDown},
+		"save": {
+			Command: "vm save", Does: i18n.Say("%s was told to save its memory."), State: ui.OfGroup,
+			Do: func(ctx context.Context, api ui.Service, on, _ string) error {
+				_, err := api.VmSave(ctx, connect.NewRequest(&apipb.VmSaveRequest{Name: on}))
+				return err
+			},
+		},
+		"migrate": {Command: "live-migrate", Does: i18n.Say("%s was told to move."), State: ui.OfGroup, Do: migrate},
+		"off":     {Command: "vm stop --hard", Does: i18n.Say("%s was switched off."), State: ui.OfGroup, Do: switchOff},
+		"cancel": {
+			Command: "migration cancel", Does: i18n.Say("The migration of %s was cancelled."), State: ui.OfGroup,
+			Do: func(ctx context.Context, api ui.Service, on, _ string) error {
+				_, err := api.MigrationCancel(ctx, connect.NewRequest(&apipb.MigrationCancelRequest{Vm: on}))
+				return err
+			},
+		},
+		"checkpoint-revert": {
+			Command: "checkpoint revert", Does: i18n.Say("%s was reverted to the checkpoint."), State: ui.OfGroup, Do: revertCheckpoint,
+		},
+		"checkpoint-delete": {
+			Command: "checkpoint delete", Does: i18n.Say("The checkpoint of %s was deleted."), State: ui.OfGroup, Do: deleteCheckpoint,
+		},
+		"vm-restart": {Command: "vm restart", Does: i18n.Say("%s was told to restart."), State: ui.OfGroup, Do: controlVM("restart")},
+		"vm-reset":   {Command: "vm reset", Does: i18n.Say("%s was told to reset."), State: ui.OfGroup, Do: controlVM("reset")},
+		"vm-pause":   {Command: "vm pause", Does: i18n.Say("%s was told to pause."), State: ui.OfGroup, Do: controlVM("pause")},
+		"vm-resume":  {Command: "vm resume", Does: i18n.Say("%s was told to resume."), State: ui.OfGroup, Do: controlVM("resume")},
+		"vm-discard": {
+			Command: "vm discard-state", Does: i18n.Say("The saved state of %s was discarded."), State: ui.OfGroup, Do: discardSavedState,
+		},
+		"vm-move-cancel": {
+			Command: "vm move-storage", Does: i18n.Say("The move of %s was cancelled."), State: ui.OfGroup, Do: cancelStorageMove,
+		},
+	},
+	Templates: templates,
+	Routes:    screenRoutes, Sample: sampleVMs,
+	Functions: template.FuncMap{
+		"systemName": func(p ui.Page, os string) string { return systemName(&p, os) },
+		"vmPriority": func(p ui.Page, g *apipb.GroupInfo) string { return vmPriority(&p, g) },
+	},
+}
+
+func screenRoutes(server *ui.Server, m *http.ServeMux) {
+	for path, to := range remotes {
+		m.HandleFunc("GET "+path+"/data", joinRemote(server, to))
+	}
+	m.HandleFunc("GET /machine/screenshot",
+		server.SignedIn(func(w http.ResponseWriter, r *http.Request, u ui.User) { screenshot(server, w, r, u) }))
+}
+
+func controlVM(operation string) func(ctx context.Context, api ui.Service, on, _ string) error {
+	return func(ctx context.Context, api ui.Service, on, _ string) error {
+		_, err := api.VmControl(ctx, connect.NewRequest(&apipb.VmControlRequest{Name: on, Operation: operation}))
+		return err
+	}
+}
+
+func discardSavedState(ctx context.Context, api ui.Service, on, _ string) error {
+	_, err := api.VmDiscardState(ctx, connect.NewRequest(&apipb.VmDiscardStateRequest{Name: on}))
+	return err
+}
+
+func shutDown(ctx context.Context, api ui.Service, on, _ string) error {
+	_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: on, NeverCut: true}))
+	return err
+}
+
+func switchOff(ctx context.Context, api ui.Service, on, _ string) error {
+	_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: on, Hard: true}))
+	return err
+}
+
+// migrate returns once the migration is accepted. The cluster completes it even if no client is watching.
+func migrate(ctx context.Context, api ui.Service, on, to string) error {
+	stream, err := api.LiveMigrate(ctx, connect.NewRequest(&apipb.LiveMigrateRequest{Vm: on, To: to}))
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	if stream.Receive() {
+		return nil
+	}
+	return stream.Err()
+}

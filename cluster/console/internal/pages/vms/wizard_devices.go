@@ -1,0 +1,255 @@
+package vms
+
+import (
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/pages/media"
+	"quorate/cluster/console/internal/ui"
+	"quorate/internal/quantity"
+)
+
+// adding completes a form that adds a device. The form carries the number of devices, so that it adds only one even if the
+// browser sends it to a second node.
+func (f vmForm) adding(edit func(a ui.Request, m *vmDetails) (vmEdit, error)) ui.Wizard {
+	count := func(m *vmDetails) string { return strconv.Itoa(len(m.Disks)) + "/" + strconv.Itoa(len(m.Cards)) }
+	f.atOnce, f.tab = true, "settings"
+	f.fields = func(a ui.Request, _ ui.Input, m *vmDetails) ([]ui.Field, error) {
+		e, err := edit(a, m)
+		return append(fieldsOfSettings(e.settings), ui.Field{Name: "was", Kind: "hidden", Value: count(m)}), err
+	}
+	f.prepare = func(a ui.Request, in ui.Input, m *vmDetails) (ui.Plan, error) {
+		if was := in.Get("was"); was != "" && was != count(m) {
+			return ui.Plan{}, i18n.Fault("the devices of %s have changed since this form was shown: check them before you apply it again", m.Name)
+		}
+		e, err := edit(a, m)
+		if err != nil {
+			return ui.Plan{}, err
+		}
+		flags, facts, err := readSettings(a.Page, e.settings, in, nil)
+		return ui.Plan{Facts: facts, Command: e.command.And(flags), Run: e.run}, err
+	}
+	return f.wizard()
+}
+
+func diskLimitSettings(d *apipb.VmDiskInfo, advanced bool, iops, throughput func(int64)) []vmSetting {
+	rate := ui.Field{Name: "max-throughput", Label: "Throughput limit", Hint: "As in 100 MiB/s. Empty: no limit.", Advanced: advanced}
+	if d.GetMaxThroughput() > 0 {
+		rate.Value = sizeOrEmpty(d.MaxThroughput) + "/s"
+	}
+	return []vmSetting{
+		numberSetting(ui.Field{
+			Name: "max-iops", Label: "IOPS limit", Hint: "Empty: no limit.", Value: numberOrEmpty(d.GetMaxIops()), Advanced: advanced,
+		}, "none", iops),
+		parsedSetting(rate, "none", quantity.Rate, func(n int64) string { return ui.ExactSize(n) + "/s" }, throughput),
+	}
+}
+
+var addVMDisk = vmForm{
+	title: "Add a disk", intro: "The disk is thin provisioned.",
+}.adding(func(a ui.Request, m *vmDetails) (vmEdit, error) {
+	d := &apipb.VmDiskAdd{}
+	settings := append([]vmSetting{
+		diskSizeSetting(ui.Field{Name: "size", Label: "Size", Hint: "As in 40 GiB.", Must: !a.Administers()}, storeIn(&d.Size)),
+		textSetting(ui.Choose(ui.Field{Name: "volume", Label: "Volume"}, ui.OrDefault(a.T("that of the VM"), ui.VolumesOf(a)...)...),
+			storeIn(&d.Volume)),
+		textSetting(ui.Choose(ui.Field{Name: "bus", Label: "Bus"}, ui.OrDefault(a.T("like the first one"), diskBusOptions...)...),
+			storeIn(&d.Bus)),
+	}, diskLimitSettings(nil, true, storeIn(&d.MaxIops), storeIn(&d.MaxThroughput))...)
+	if a.Administers() {
+		settings = append(settings,
+			textSetting(ui.Field{Name: "file", Label: "Existing file", Hint: "A file in the VM's directory, instead of a size.", Advanced: true},
+				storeIn(&d.Path)),
+			textSetting(ui.Choose(ui.Field{Name: "format", Label: "Format of the file", Advanced: true},
+				ui.OrDefault(a.T("by its name"), ui.NameOptions([]string{"raw", "qcow2"})...)...), storeIn(&d.Format)))
+	}
+	return vmEdit{
+		settings,
+		ui.Clusterctl("vm disk add", m.Name),
+		changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_AddDisk{AddDisk: d}}),
+	}, nil
+})
+
+// chosenDisk returns the disk in the field "disk".
+func chosenDisk(in ui.Input, m *vmDetails) (*apipb.VmDiskInfo, error) {
+	i := slices.IndexFunc(m.Disks, func(d *apipb.VmDiskInfo) bool { return d.Path == in.Get("disk") })
+	if i < 0 {
+		return nil, i18n.Fault("%s has no disk %q", m.Name, in.Get("disk"))
+	}
+	return m.Disks[i], nil
+}
+
+// deviceHeading names the device of a form in its heading.
+func deviceHeading(a ui.Request, m *vmDetails, title, device string) {
+	a.Health.Title = m.Name + ": " + title + " (" + device + ")"
+}
+
+var growVMDisk = vmForm{
+	title: "Grow a disk", intro: "A disk cannot shrink again. Afterwards, extend the partition in the guest.",
+}.editing(func(a ui.Request, in ui.Input, m *vmDetails) (vmEdit, error) {
+	d, err := chosenDisk(in, m)
+	if err != nil {
+		return vmEdit{}, err
+	}
+	deviceHeading(a, m, a.T("Grow a disk"), d.Path)
+	grow := &apipb.VmDiskGrow{Disk: d.Path}
+	return vmEdit{
+		[]vmSetting{diskSizeSetting(ui.Field{Name: "size", Label: "Size", Value: sizeOrEmpty(d.Size), Must: true}, storeIn(&grow.Size))},
+		ui.Clusterctl("vm disk grow", m.Name, d.Path),
+		changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_GrowDisk{GrowDisk: grow}}),
+	}, nil
+}, "disk")
+
+var setVMDisk = vmForm{
+	title: "Change a disk", intro: "Limits apply at once. Another bus applies at the next start, and the guest needs a driver for it.",
+}.editing(func(a ui.Request, in ui.Input, m *vmDetails) (vmEdit, error) {
+	d, err := chosenDisk(in, m)
+	if err != nil {
+		return vmEdit{}, err
+	}
+	deviceHeading(a, m, a.T("Change a disk"), d.Path)
+	set := &apipb.VmDiskSet{Disk: d.Path}
+	return vmEdit{
+		append(diskLimitSettings(d, false, into(&set.MaxIops), into(&set.MaxThroughput)),
+			textSetting(ui.Choose(ui.Field{Name: "bus", Label: "Bus", Value: d.Bus}, diskBusOptions...), storeIn(&set.Bus)),
+			booleanSetting(ui.Tick(ui.Field{
+				Name: "backup", Label: "Include it in backups and replicas", Hint: "Otherwise a restored VM gets it empty.",
+			},
+				!d.NoBackup), func(on bool) { set.NoBackup = new(!on) })),
+		ui.Clusterctl("vm disk set", m.Name, d.Path),
+		changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_SetDisk{SetDisk: set}}),
+	}, nil
+}, "disk")
+
+var removeVMDisk = vmForm{
+	title: "Remove a disk", intro: "The guest loses the disk. Its file stays on the volume unless you delete it.", tab: "settings",
+	fields: func(a ui.Request, in ui.Input, m *vmDetails) ([]ui.Field, error) {
+		_, err := chosenDisk(in, m)
+		deviceHeading(a, m, a.T("Remove a disk"), in.Get("disk"))
+		return []ui.Field{ui.Carried(in, "disk"), ui.Tick(ui.Field{Name: "delete", Label: "Delete its file too"}, false)}, err
+	},
+	prepare: func(a ui.Request, in ui.Input, m *vmDetails) (ui.Plan, error) {
+		d, err := chosenDisk(in, m)
+		if err != nil {
+			return ui.Plan{}, err
+		}
+		remove := &apipb.VmDiskRemove{Disk: d.Path, Delete: in.Ticked("delete")}
+		p := ui.Plan{
+			Facts: []ui.Fact{
+				{Name: a.T("Disk"), Text: d.Path},
+				{Name: a.T("Size"), Text: quantity.Text(d.Size)},
+				{Name: a.T("Delete its file too"), Text: a.YesIf(in.Ticked("delete"))},
+			},
+			Command: ui.Clusterctl("vm disk remove", m.Name, d.Path),
+			Run:     changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_RemoveDisk{RemoveDisk: remove}}),
+		}
+		if remove.Delete {
+			p.Command = p.Command.WithFlag("--delete")
+			p.Warning = a.T("The data on this disk is lost when the trash drops it, or at once if the trash is off.")
+		}
+		return p, nil
+	},
+}.wizard()
+
+func vlanSetting(current uint32, set func(int64)) vmSetting {
+	const highestVLAN = 4094
+	return numberSetting(ui.Field{
+		Name: "vlan", Label: "VLAN", Hint: "Empty: untagged.", Value: numberOrEmpty(int64(current)), Max: highestVLAN,
+	},
+		"0", set)
+}
+
+var addVMNIC = vmForm{
+	title: "Add a NIC", intro: "A NIC connects to a virtual network, or to a bridge that all nodes have.",
+}.adding(func(a ui.Request, m *vmDetails) (e vmEdit, err error) {
+	n, networks := &apipb.VmCardAdd{}, a.NicNetworks()
+	if len(networks) == 0 {
+		err = i18n.Fault("there is no virtual network, and no bridge that all nodes have: add one under Networks")
+	}
+	return vmEdit{
+		[]vmSetting{
+			textSetting(ui.Choose(ui.Field{Name: "network", Label: "Network", Must: true}, networks...), storeIn(&n.Network)),
+			vlanSetting(0, func(id int64) { n.Vlan = uint32(id) }),
+			textSetting(ui.Choose(ui.Field{Name: "model", Label: "NIC model"}, ui.OrDefault(a.T("like the first one"), nicModelOptions...)...),
+				storeIn(&n.Model)),
+			textSetting(ui.Field{Name: "mac", Label: "MAC address", Hint: "Empty: a new one."}, storeIn(&n.Mac)),
+		},
+		ui.Clusterctl("vm nic add", m.Name),
+		changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_AddCard{AddCard: n}}),
+	}, err
+})
+
+// chosenNIC returns the NIC whose MAC address is in the field "nic".
+func chosenNIC(in ui.Input, m *vmDetails) (*apipb.VmCardInfo, error) {
+	i := slices.IndexFunc(m.Cards, func(n *apipb.VmCardInfo) bool { return n.Mac == in.Get("nic") })
+	if i < 0 {
+		return nil, i18n.Fault("%s has no NIC %q", m.Name, in.Get("nic"))
+	}
+	return m.Cards[i], nil
+}
+
+var setVMNIC = vmForm{
+	title: "Change a NIC", intro: "A NIC connects to a virtual network, or to a bridge that all nodes have.",
+}.editing(func(a ui.Request, in ui.Input, m *vmDetails) (vmEdit, error) {
+	n, err := chosenNIC(in, m)
+	if err != nil {
+		return vmEdit{}, err
+	}
+	deviceHeading(a, m, a.T("Change a NIC"), n.Mac)
+	set, network := &apipb.VmCardSet{Card: n.Mac}, ui.Choose(ui.Field{Name: "network", Label: "Network", Value: n.Network}, a.NicNetworks()...)
+	if !network.Offers(n.Network) {
+		network.Options = append(network.Options, ui.Option{Value: n.Network, Text: n.Network})
+	}
+	return vmEdit{
+		[]vmSetting{
+			textSetting(network, into(&set.Network)), vlanSetting(n.Vlan, intoNumber(&set.Vlan)),
+			textSetting(ui.Choose(ui.Field{Name: "model", Label: "NIC model", Value: n.Model}, nicModelOptions...), into(&set.Model)),
+			booleanSetting(ui.Tick(ui.Field{Name: "disconnected", Label: "Disconnected: the guest sees no cable"}, n.Disconnected),
+				into(&set.Disconnected)),
+		},
+		ui.Clusterctl("vm nic set", m.Name, n.Mac),
+		changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_SetCard{SetCard: set}}),
+	}, nil
+}, "nic")
+
+var removeVMNIC = vmForm{
+	title: "Remove a NIC", intro: "The guest loses its connection to this network.", tab: "settings",
+	fields: func(_ ui.Request, in ui.Input, _ *vmDetails) ([]ui.Field, error) {
+		return []ui.Field{ui.Carried(in, "nic")}, nil
+	},
+	prepare: func(a ui.Request, in ui.Input, m *vmDetails) (ui.Plan, error) {
+		n, err := chosenNIC(in, m)
+		remove := &apipb.VmChangeRequest_RemoveCard{RemoveCard: &apipb.VmCardRemove{Card: n.GetMac()}}
+		return ui.Plan{
+			Facts:   []ui.Fact{{Name: a.T("Network"), Text: n.GetNetwork()}, {Name: a.T("MAC address"), Text: n.GetMac()}},
+			Command: ui.Clusterctl("vm nic remove", m.Name, n.GetMac()),
+			Run:     changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: remove}),
+		}, err
+	},
+}.wizard()
+
+var changeVMCD = vmForm{
+	title: "CD drive", intro: "A running VM gets the ISO image at once. Upload images under Media.", atOnce: true, tab: "settings",
+	fields: func(a ui.Request, _ ui.Input, m *vmDetails) ([]ui.Field, error) {
+		library, err := media.Library(a)
+		iso := ui.Choose(ui.Field{Name: "iso", Label: "ISO image"}, ui.OrDefault(a.T("none"), media.Options(library, media.IsISO)...)...)
+		if iso.Value = m.CD(); !iso.Offers(iso.Value) {
+			if iso.Value = m.Config.ISO; !iso.Offers(iso.Value) {
+				iso.Options = append(iso.Options, ui.Option{Value: iso.Value, Text: m.CD()})
+			}
+		}
+		return []ui.Field{iso, ui.Tick(ui.Field{Name: "force", Label: "Even if the guest has locked the drive"}, false)}, err
+	},
+	prepare: func(_ ui.Request, in ui.Input, m *vmDetails) (ui.Plan, error) {
+		r := &apipb.VmMediumRequest{Name: m.Name, Iso: in.Get("iso"), Force: in.Ticked("force")}
+		words, done := ui.Clusterctl("vm eject", m.Name), i18n.Say("The CD drive of %s is empty.", m.Name)
+		if r.Iso != "" {
+			words = ui.Clusterctl("vm insert", m.Name, r.Iso)
+			done = i18n.Say("%s is in the CD drive of %s.", filepath.Base(r.Iso), m.Name)
+		}
+		return ui.Plan{Command: words.When(r.Force, "--force"), Run: ui.Calling(ui.Service.VmMedium, r, done)}, nil
+	},
+}.wizard()

@@ -1,0 +1,156 @@
+package vms
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+	"quorate/internal/quantity"
+	"quorate/resources/vm"
+)
+
+// checkNewVMName refuses a name that is invalid, or that a highly available VM or a service has.
+func checkNewVMName(s *apipb.StatusResponse, name string) error {
+	if g := ui.GroupNamed(s, name); g != nil {
+		return i18n.Fault("there is a VM or group %s already: choose another name", g.Name)
+	}
+	return vm.CheckName(name)
+}
+
+// reportCopy reports the progress of the disks of a new VM until stop is called.
+func reportCopy(ctx context.Context, api ui.Service, name string, tell func(i18n.Phrase)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		for tick := time.Tick(ui.LiveInterval); ; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick:
+			}
+			res, _ := ui.Message(api.VmCreateProgress(ctx, connect.NewRequest(&apipb.VmCreateProgressRequest{Name: name})))
+			if res.GetTotal() > 0 { // after an error the previous figures stay
+				tell(i18n.Say("%s of %s are copied.", quantity.Text(res.Copied), quantity.Text(res.Total)))
+			}
+		}
+	}()
+	return func() { cancel(); <-stopped }
+}
+
+var cloneVM = vmForm{
+	title: "Clone", intro: "The clone gets copies of the disks, a new UUID and new MAC addresses.", leavesPage: true,
+	fields: func(a ui.Request, in ui.Input, m *vmDetails) ([]ui.Field, error) {
+		var sources []ui.Option
+		if m.isStopped() {
+			sources = ui.OrDefault(a.T("the current state"))
+		}
+		if m.Group != nil {
+			list, _ := listCheckpoints(a.Ctx, a.API, m.Name) // on error, only the current state is offered
+			sources = append(sources, readyCheckpoints(list)...)
+		}
+		if len(sources) == 0 {
+			return nil, i18n.Fault("%s is not off: shut it down, or make a checkpoint and clone that", m.Name)
+		}
+		return slices.Concat([]ui.Field{
+			{Name: "new-name", Label: "Name of the new VM", Kind: "text", Must: true},
+			ui.Choose(ui.Field{Name: "from-checkpoint", Label: "Copy from"}, sources...),
+			ui.Choose(ui.Field{Name: "volume", Label: "Volume"}, ui.OrDefault(a.T("that of the VM"), ui.VolumesOf(a)...)...),
+		}, protectFields(a.Page, false), cloudInitFields(in)), nil
+	},
+	prepare: func(a ui.Request, in ui.Input, m *vmDetails) (ui.Plan, error) {
+		r := &apipb.VmCloneRequest{Name: m.Name, NewName: in.Get("new-name"), Volume: in.Get("volume"), Checkpoint: in.Get("from-checkpoint")}
+		seed, seedFlags, err := cloudInitOf(in, len(m.Cards))
+		r.CloudInit = seed
+		p := ui.Plan{
+			Title:   a.T("Clone %s as %s?", m.Name, r.NewName),
+			Facts:   []ui.Fact{{Name: a.T("Copy from"), Text: r.Checkpoint}, {Name: a.T("Volume"), Text: r.Volume}},
+			Command: ui.Clusterctl("vm clone", m.Name, r.NewName).With("--volume", r.Volume).With("--from-checkpoint", r.Checkpoint).And(seedFlags),
+		}
+		err = cmp.Or(checkNewVMName(a.Status, r.NewName), err,
+			completeCreation(&p, a, in, r.NewName, r.Volume, func(ctx context.Context, api ui.Service) (string, error) {
+				res, err := ui.Message(api.VmClone(ctx, connect.NewRequest(r)))
+				return res.GetVolume(), err
+			}))
+		return p, err
+	},
+}.wizard()
+
+var renameVM = vmForm{
+	title: "Rename", intro: "The VM must be off. Its directory is renamed too.", atOnce: true, leavesPage: true,
+	fields: func(_ ui.Request, _ ui.Input, m *vmDetails) ([]ui.Field, error) {
+		return []ui.Field{{Name: "new-name", Label: "New name", Kind: "text", Value: m.Name, Must: true}}, nil
+	},
+	prepare: func(_ ui.Request, in ui.Input, m *vmDetails) (ui.Plan, error) {
+		r := &apipb.VmRenameRequest{Name: m.Name, NewName: in.Get("new-name")}
+		return ui.Plan{
+			Command: ui.Clusterctl("vm set", m.Name).With("--name", r.NewName),
+			Run:     ui.Calling(ui.Service.VmRename, r, i18n.Say("%s is now named %s.", m.Name, r.NewName)),
+		}, nil
+	},
+}.wizard()
+
+var convertVMTemplate = vmForm{
+	title: "Template", intro: "A template is only cloned. It is not highly available, and it cannot be started.",
+	fields: func(_ ui.Request, in ui.Input, m *vmDetails) ([]ui.Field, error) {
+		return []ui.Field{{Name: "was", Kind: "hidden", Value: cmp.Or(in.Get("was"), strconv.FormatBool(m.Template))}}, nil
+	},
+	prepare: func(a ui.Request, in ui.Input, m *vmDetails) (ui.Plan, error) {
+		if was := in.Get("was"); was != "" && was != strconv.FormatBool(m.Template) { // a repeated request must not undo the first
+			return ui.Plan{}, i18n.Fault("%s has changed since the button was shown, so nothing more was done.", m.Name)
+		}
+		r, line := &apipb.VmTemplateRequest{Name: m.Name, Undo: m.Template}, ui.Clusterctl("vm template", m.Name)
+		if m.Template {
+			return ui.Plan{
+				Title: a.T("Convert %s to a VM?", m.Name), Command: line.WithFlag("--undo"),
+				Run: ui.Calling(ui.Service.VmTemplate, r, i18n.Say("%s is a VM again. Make it highly available to start it.", m.Name)),
+			}, nil
+		}
+		return ui.Plan{
+			Title: a.T("Convert %s to a template?", m.Name), Command: line,
+			Run: ui.Calling(ui.Service.VmTemplate, r, i18n.Say("%s is a template.", m.Name)),
+		}, nil
+	},
+}.wizard()
+
+var removeVM = vmForm{
+	title: "Remove from the cluster", leavesPage: true,
+	intro: "The VM must be off. Its files stay on the volume, and you can make it highly available again.",
+	prepare: func(a ui.Request, _ ui.Input, m *vmDetails) (ui.Plan, error) {
+		r := &apipb.VmRemoveRequest{Name: m.Name, DiscardState: m.Group.GetSavedMs() != 0}
+		p := ui.Plan{
+			Facts: []ui.Fact{{Name: a.T("Directory"), Text: m.Folder}}, Command: ui.Clusterctl("vm remove", m.Name),
+			Run: ui.Calling(ui.Service.VmRemove, r, i18n.Say("%s is not highly available.", m.Name)),
+		}
+		if r.DiscardState {
+			p.Command = p.Command.WithFlag("--discard-state")
+			p.Warning = a.T("%s boots at its next start, as after a power failure. Data that is only in its saved memory is lost.", m.Name)
+		}
+		return p, nil
+	},
+}.wizard()
+
+var sendVMKeys = vmForm{
+	title: "Send keys", intro: "For combinations that your own computer intercepts.", operators: true, atOnce: true,
+	fields: func(ui.Request, ui.Input, *vmDetails) ([]ui.Field, error) {
+		return []ui.Field{{
+			Name: "keys", Label: "Key combinations", Hint: "Separate them with spaces.", Kind: "text", Must: true, Value: "ctrl-alt-delete",
+			Options: ui.NameOptions([]string{"ctrl-alt-delete", "ctrl-alt-f1", "ctrl-alt-f2", "alt-tab", "ctrl-esc"}),
+		}}, nil
+	},
+	prepare: func(_ ui.Request, in ui.Input, m *vmDetails) (ui.Plan, error) {
+		r := &apipb.VmSendKeysRequest{Name: m.Name, Keys: strings.Fields(in.Get("keys"))}
+		return ui.Plan{
+			Command: ui.Clusterctl("vm send-keys", m.Name).WithArguments(r.Keys...),
+			Run:     ui.Calling(ui.Service.VmSendKeys, r, i18n.Say("The keys were sent to %s.", m.Name)),
+		}, nil
+	},
+}.wizard()

@@ -1,0 +1,74 @@
+package vms
+
+import (
+	"context"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+	"quorate/internal/quantity"
+)
+
+var moveStorage = ui.Wizard{
+	Title: "Move a VM to another volume", Intro: "The VM keeps running meanwhile.", Operators: true, ByTag: true,
+	Back: ui.BackTo("/machines"), ShowsJob: true,
+	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
+		var volumes []ui.Option
+		for _, v := range ui.VolumesOf(a) {
+			if g := ui.GroupNamed(a.Status, in.Get("name")); g == nil || g.Volume != v.Value {
+				volumes = append(volumes, v)
+			}
+		}
+		if len(volumes) == 0 {
+			return nil, i18n.Fault("there is no other volume that is online: add one under Storage")
+		}
+		return []ui.Field{
+			{Name: "name", Label: "VM", Kind: "text", Must: true, Value: in.Get("name")},
+			ui.Choose(ui.Field{Name: "to", Label: "Volume"}, volumes...),
+			{Name: "bandwidth", Label: "Bandwidth limit", Hint: "As in 100 MiB/s. Empty: no limit.", Kind: "rate", Advanced: true},
+		}, nil
+	},
+	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
+		g := ui.GroupNamed(a.Status, in.Get("name"))
+		if g == nil {
+			return ui.Plan{}, i18n.Fault("there is no VM %q", in.Get("name"))
+		}
+		r := &apipb.VmMoveStorageRequest{Name: g.Name, To: in.Get("to"), Bandwidth: in.Rate("bandwidth")}
+		return ui.Plan{
+			Title: a.T("Move %s to %s?", g.Name, r.To), Facts: []ui.Fact{{Name: a.T("From"), Text: g.Volume}, {Name: a.T("To"), Text: r.To}},
+			Command: ui.Clusterctl("vm move-storage", g.Name).With("--to", r.To).When(r.Bandwidth > 0, "--bandwidth", ui.RateValue(r.Bandwidth)),
+			Run:     movingStorage(r),
+		}, nil
+	},
+}
+
+func movingStorage(r *apipb.VmMoveStorageRequest) ui.Work {
+	return func(ctx context.Context, api ui.Service, tell func(i18n.Phrase)) (ui.Outcome, error) {
+		stream, err := api.VmMoveStorage(ctx, connect.NewRequest(r))
+		if err != nil {
+			return ui.Outcome{}, err
+		}
+		defer stream.Close()
+		for stream.Receive() {
+			u := stream.Msg()
+			tell(i18n.Say("%s of %s are copied.", quantity.Text(u.Copied), quantity.Text(u.Total)))
+			if u.Done && !u.Moved {
+				return ui.Outcome{}, i18n.Fault("%s was not moved: %s", r.Name, u.Reason)
+			}
+		}
+		return ui.Outcome{Text: i18n.Say("%s is on %s now.", r.Name, r.To), Made: r.Name}, stream.Err()
+	}
+}
+
+// cancelStorageMove returns once the cancellation is accepted.
+func cancelStorageMove(ctx context.Context, api ui.Service, on, _ string) error {
+	stream, err := api.VmMoveStorage(ctx, connect.NewRequest(&apipb.VmMoveStorageRequest{Name: on, Cancel: true}))
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	stream.Receive()
+	return stream.Err()
+}

@@ -1,0 +1,250 @@
+package vms
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"connectrpc.com/connect"
+	"golang.org/x/sync/errgroup"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/pages/backups"
+	"quorate/cluster/console/internal/ui"
+	"quorate/cluster/console/internal/vmstart"
+)
+
+const (
+	// maxSelectedVMs limits a selection, so that its names fit into a form.
+	maxSelectedVMs = 300
+	// selectionWorkers is how many VMs of a selection are handled at once. The cluster queues migrations and backups itself.
+	selectionWorkers = 32
+)
+
+// vmStep is what a wizard for several VMs does with one of them.
+type vmStep struct {
+	says    string // what is planned, or why nothing is
+	command ui.Command
+	// run returns the result. It is nil if there is nothing to do.
+	run func(ctx context.Context, api ui.Service) (string, error)
+}
+
+// selectionForm describes a wizard for the VMs in the field "vm".
+type selectionForm struct {
+	title, intro   string
+	administrators bool
+	fields         func(a ui.Request) ([]ui.Field, error)
+	step           func(a ui.Request, in ui.Input, g *apipb.GroupInfo) (vmStep, error)
+}
+
+func (f selectionForm) wizard() ui.Wizard {
+	return ui.Wizard{
+		Title: f.title, Intro: f.intro, Operators: !f.administrators, ByTag: true, Back: ui.BackTo("/machines"), Prepare: f.prepare,
+		Fields: func(a ui.Request, in ui.Input) (fields []ui.Field, err error) {
+			if n := len(in.All("vm")); n > maxSelectedVMs {
+				return nil, i18n.Fault("%d VMs are selected: select at most %d", n, maxSelectedVMs)
+			}
+			chosen := ui.Field{Name: "vm", Label: "VMs", Kind: "several", Must: true}
+			for _, g := range selectedVMs(a.Status, in) {
+				if a.AdministersVM(g.Tags) || !f.administrators && a.OperatesVM(g.Tags) {
+					chosen.Options = append(chosen.Options, ui.Option{Value: g.Name, Text: g.Name, Hint: ui.JoinNonEmpty(a.Word(g.State), g.Owner)})
+				}
+			}
+			if len(chosen.Options) == 0 {
+				return nil, i18n.Fault("no VM that you may change is selected: tick some in the list of VMs")
+			}
+			if f.fields != nil {
+				fields, err = f.fields(a)
+			}
+			return append(fields, chosen), err
+		},
+	}
+}
+
+func selectedVMs(s *apipb.StatusResponse, in ui.Input) []*apipb.GroupInfo {
+	return slices.DeleteFunc(slices.Clone(s.Groups), func(g *apipb.GroupInfo) bool {
+		return !ui.IsMachine(g) || !slices.Contains(in["vm"], g.Name)
+	})
+}
+
+func (f selectionForm) prepare(a ui.Request, in ui.Input) (ui.Plan, error) {
+	p := ui.Plan{Title: a.T(f.title)}
+	var steps []vmStep
+	count := 0
+	for _, g := range selectedVMs(a.Status, in) {
+		s, err := f.step(a, in, g)
+		if err != nil {
+			return ui.Plan{}, err
+		}
+		steps = append(steps, s)
+		p.Facts = append(p.Facts, ui.Fact{Name: g.Name, Text: s.says})
+		if s.run != nil {
+			count++
+			p.Command = p.Command.Then(s.command)
+		}
+	}
+	if count == 0 {
+		return ui.Plan{}, i18n.Fault("there is nothing to do for the selected VMs")
+	}
+	if in.Ticked("hard") {
+		p.Warning = a.T("Data that these VMs have not written to their disks is lost.")
+	}
+	p.Run = func(ctx context.Context, api ui.Service, tell func(i18n.Phrase)) (ui.Outcome, error) {
+		results := slices.Clone(p.Facts)
+		var ended, failed atomic.Int64
+		var workers errgroup.Group
+		workers.SetLimit(selectionWorkers)
+		tell(i18n.Say("Finished: %d of %d.", 0, count))
+		for i, s := range steps {
+			if s.run == nil {
+				continue
+			}
+			workers.Go(func() (err error) {
+				if results[i].Text, err = s.run(ctx, api); err != nil {
+					failed.Add(1)
+					results[i].Text = a.T("This has failed: %s", err)
+				}
+				tell(i18n.Say("Finished: %d of %d.", ended.Add(1), count))
+				return err
+			})
+		}
+		if workers.Wait() != nil { // not returned, because the page must show the result of each VM
+			return ui.Outcome{Text: i18n.Say("Failed: %d of %d.", failed.Load(), count), Facts: results, Partial: true}, nil
+		}
+		return ui.Outcome{Text: i18n.Say("Succeeded: %d of %d.", count, count), Facts: results}, nil
+	}
+	return p, nil
+}
+
+func skippedVM(p *ui.Page, g *apipb.GroupInfo) vmStep {
+	return vmStep{says: p.T("skipped: %s", ui.JoinNonEmpty(p.Word(g.State), g.Owner))}
+}
+
+var startSelectedVMs = selectionForm{
+	title: "Start VMs", intro: "VMs that are not off are skipped.",
+	fields: func(a ui.Request) ([]ui.Field, error) {
+		return []ui.Field{
+			vmstart.Field(a.Page, true), ui.Tick(ui.Field{Name: "anyway", Label: "Also start VMs for which no node has capacity"}, false),
+		}, nil
+	},
+	step: func(a ui.Request, in ui.Input, g *apipb.GroupInfo) (vmStep, error) {
+		if !ui.IsOff(g) && g.State != "failed" {
+			return skippedVM(a.Page, g), nil
+		}
+		r := &apipb.VmStartRequest{Name: g.Name, Wait: true, Place: vmstart.Place(in)}
+		r.Place.IfFits = !in.Ticked("anyway")
+		line := ui.Clusterctl("vm start", g.Name).And(vmstart.Flag(r.Place))
+		return vmStep{a.T("Start"), line, func(ctx context.Context, api ui.Service) (string, error) {
+			res, err := ui.Message(api.VmStart(ctx, connect.NewRequest(r)))
+			if res.GetWarning() != "" && r.Place.IfFits {
+				return "", i18n.Fault("it was not started for lack of capacity: %s", i18n.Reported(res.Warning))
+			}
+			return a.T("runs on %s", res.GetGroup().GetOwner()), err
+		}}, nil
+	},
+}.wizard()
+
+var stopSelectedVMs = selectionForm{
+	title: "Shut VMs down", intro: "Each guest gets as much time as it needs. Tasks shows how long it has taken.",
+	fields: func(ui.Request) ([]ui.Field, error) {
+		return []ui.Field{ui.Tick(ui.Field{Name: "hard", Label: "Cut the power at once"}, false)}, nil
+	},
+	step: func(a ui.Request, in ui.Input, g *apipb.GroupInfo) (vmStep, error) {
+		switch {
+		case ui.IsOff(g):
+			return skippedVM(a.Page, g), nil
+		case in.Ticked("hard"):
+			return vmStep{
+				a.T("Switch off"), ui.Clusterctl("vm stop", g.Name).WithFlag("--hard"),
+				func(ctx context.Context, api ui.Service) (string, error) {
+					_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: g.Name, Hard: true, Wait: true}))
+					return a.T("is off"), err
+				},
+			}, nil
+		default: // without waiting, or guests that never shut down would keep the remaining ones from being asked
+			return vmStep{
+				a.T("Shut down"), ui.Clusterctl("vm shutdown", g.Name).WithFlag("--no-wait"),
+				func(ctx context.Context, api ui.Service) (string, error) {
+					return a.T("was told to shut down"), shutDown(ctx, api, g.Name, "")
+				},
+			}, nil
+		}
+	},
+}.wizard()
+
+var migrateSelectedVMs = selectionForm{
+	title: "Migrate VMs", intro: "Running VMs migrate live. VMs that are off or saved change their owner.",
+	fields: func(a ui.Request) ([]ui.Field, error) { return []ui.Field{targetNodeField(a.Page, "")}, nil },
+	step: func(a ui.Request, in ui.Input, g *apipb.GroupInfo) (vmStep, error) {
+		to := in.Get("to")
+		says := g.Owner + " → " + cmp.Or(to, a.T("the best node"))
+		switch {
+		case to == g.Owner || g.MigratingTo != "":
+			return skippedVM(a.Page, g), nil
+		case ui.IsOff(g):
+			return vmStep{says, ui.Clusterctl("vm move", g.Name).With("--to", to), func(ctx context.Context, api ui.Service) (string, error) {
+				res, err := ui.Message(api.VmMove(ctx, connect.NewRequest(&apipb.VmMoveRequest{Name: g.Name, To: to})))
+				return a.T("is off, and its owner is %s", res.GetGroup().GetOwner()), err
+			}}, nil
+		}
+		return vmStep{says, ui.Clusterctl("live-migrate", g.Name).With("--to", to), func(ctx context.Context, api ui.Service) (string, error) {
+			node, err := awaitMigration(api.LiveMigrate(ctx, connect.NewRequest(&apipb.LiveMigrateRequest{Vm: g.Name, To: to})))
+			return a.T("runs on %s", node), err
+		}}, nil
+	},
+}.wizard()
+
+var backUpSelectedVMs = selectionForm{
+	title: "Back up VMs", intro: "The backups are queued. Their progress is under Backups.",
+	fields: func(a ui.Request) ([]ui.Field, error) {
+		res, err := ui.Message(a.API.BackupTargetList(a.Ctx, connect.NewRequest(&apipb.BackupTargetListRequest{})))
+		var targets []ui.Option
+		for _, t := range res.GetTargets() {
+			targets = append(targets, ui.Option{Value: t.Name, Text: t.Name})
+		}
+		if err == nil && len(targets) == 0 {
+			err = i18n.Fault("there is no backup target: root on a node adds one with `clusterctl backup target add`")
+		}
+		return []ui.Field{ui.Choose(ui.Field{Name: "target", Label: "Backup target"}, targets...)}, err
+	},
+	step: func(a ui.Request, in ui.Input, g *apipb.GroupInfo) (vmStep, error) {
+		target := in.Get("target")
+		line := ui.Clusterctl("backup run", g.Name).With("--target", target)
+		return vmStep{a.T("Back up to %s", target), line, func(ctx context.Context, api ui.Service) (string, error) {
+			return a.T("the backup is queued"), backups.BackUp(ctx, api, g.Name, target)
+		}}, nil
+	},
+}.wizard()
+
+var tagSelectedVMs = selectionForm{
+	title: "Change tags", intro: "Tags select VMs for searches, backup schedules and the rights of users.", administrators: true,
+	fields: func(ui.Request) ([]ui.Field, error) {
+		return []ui.Field{
+			{Name: "add", Label: "Tags to add", Hint: "Separate them with commas.", Kind: "text"},
+			{Name: "remove", Label: "Tags to remove", Kind: "text"},
+		}, nil
+	},
+	step: func(a ui.Request, in ui.Input, g *apipb.GroupInfo) (vmStep, error) {
+		add, remove := splitAt(in.Get("add"), ","), splitAt(in.Get("remove"), ",")
+		tags := slices.DeleteFunc(slices.Clone(g.Tags), func(tag string) bool { return cluster.HasTag(remove, []string{tag}) })
+		for _, tag := range add {
+			if !cluster.HasTag(tags, []string{tag}) {
+				tags = append(tags, tag)
+			}
+		}
+		if slices.Equal(tags, g.Tags) {
+			return vmStep{says: a.T("skipped: %s", a.T("the tags stay the same"))}, nil
+		}
+		line := ui.Clusterctl("vm set", g.Name).WithEach("--tag", tags).When(len(tags) == 0, "--tag", "''")
+		says := a.T("Tags") + ": " + cmp.Or(strings.Join(tags, ", "), a.T("none"))
+		set := &apipb.VmChangeRequest_Set{Set: &apipb.VmSet{Tags: &apipb.VmTags{All: tags}}}
+		return vmStep{says, line, func(ctx context.Context, api ui.Service) (string, error) {
+			_, err := api.VmChange(ctx, connect.NewRequest(&apipb.VmChangeRequest{Name: g.Name, Change: set}))
+			return says, err
+		}}, cluster.CheckTags(add...)
+	},
+}.wizard()

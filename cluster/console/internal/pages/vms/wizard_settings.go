@@ -1,0 +1,214 @@
+package vms
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+	"quorate/resources/vm"
+)
+
+// setting completes a form for `clusterctl vm set`.
+func (f vmForm) setting(settings func(a ui.Request, m *vmDetails, set *apipb.VmSet) []vmSetting) ui.Wizard {
+	return f.editing(func(a ui.Request, _ ui.Input, m *vmDetails) (vmEdit, error) {
+		set := &apipb.VmSet{Hardware: &apipb.VmSetHardware{}}
+		return vmEdit{
+			settings(a, m, set),
+			ui.Clusterctl("vm set", m.Name),
+			changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_Set{Set: set}}),
+		}, m.Unreadable
+	})
+}
+
+// into returns a function that sets an optional field of a request.
+func into[T any](optional **T) func(T) { return func(value T) { *optional = &value } }
+
+// intoNumber is into for a narrower number. Number fields accept only what fits 32 bits.
+func intoNumber[T int32 | uint32](optional **T) func(int64) {
+	return func(n int64) { *optional = new(T(n)) }
+}
+
+// storeIn returns a function that sets a field of a request.
+func storeIn[T any](to *T) func(T) { return func(value T) { *to = value } }
+
+var cpuModelOptions = ui.NameOptions([]string{"cluster", "host", "x86-64-v2", "x86-64-v3"})
+
+var setVMSize = vmForm{
+	title: "Memory and CPUs",
+	intro: "A running VM gets more memory and CPUs at once, up to the maximums that it was started with. " +
+		"Other changes apply at its next start.",
+}.setting(func(_ ui.Request, m *vmDetails, set *apipb.VmSet) []vmSetting {
+	c := m.Config
+	return []vmSetting{
+		memorySetting(ui.Field{Name: "memory", Label: "Memory", Value: sizeOrEmpty(c.MemoryMiB << 20), Must: true}, into(&set.MemoryMib)),
+		numberSetting(ui.Field{Name: "cpus", Label: "CPUs", Value: strconv.Itoa(c.CPUs), Must: true}, "0", intoNumber(&set.Cpus)),
+		memorySetting(ui.Field{
+			Name: "max-memory", Label: "Maximum memory", Hint: "Empty: none can be added while the VM runs.",
+			Value: sizeOrEmpty(c.MaxMemoryMiB << 20),
+		}, into(&set.MaxMemoryMib)),
+		numberSetting(ui.Field{
+			Name: "max-cpus", Label: "Maximum CPUs", Hint: "Empty: none can be added while the VM runs.", Value: numberOrEmpty(int64(c.MaxCPUs)),
+		}, "none", intoNumber(&set.MaxCpus)),
+		numberSetting(ui.Field{Name: "sockets", Label: "Sockets", Value: strconv.Itoa(max(1, c.Sockets)), Advanced: true}, "0",
+			intoNumber(&set.Sockets)),
+		textSetting(ui.Field{Name: "cpu-model", Label: "CPU model", Value: c.CPUModel, Options: cpuModelOptions, Must: true, Advanced: true},
+			into(&set.CpuModel)),
+	}
+})
+
+var setVMNotes = vmForm{
+	title: "Description and tags", intro: "Tags select VMs for searches, backup schedules and the rights of users.",
+}.setting(func(_ ui.Request, m *vmDetails, set *apipb.VmSet) []vmSetting {
+	return []vmSetting{
+		textSetting(ui.Field{Name: "description", Label: "Description", Kind: "lines", Value: m.Config.Description}, into(&set.Description)),
+		tagsSetting(ui.Field{Hint: "Separate them with commas."}, m.Config.Tags, func(all []string) { set.Tags = &apipb.VmTags{All: all} }),
+	}
+})
+
+var setVMBoot = vmForm{
+	title: "Start and stop", intro: "The boot device applies from the next start, and the other settings at once.",
+}.setting(func(a ui.Request, m *vmDetails, set *apipb.VmSet) []vmSetting {
+	c := m.Config
+	return []vmSetting{
+		textSetting(ui.Choose(ui.Field{Name: "boot", Label: "Boot from", Value: c.Boot}, bootOptions(a.Page)...), into(&set.Boot)),
+		textSetting(ui.Choose(ui.Field{Name: "on-shutdown", Label: "When the guest shuts down", Value: c.OnShutdown}, shutdownOptions(a.Page)...),
+			into(&set.OnShutdown)),
+		durationSetting(ui.Field{
+			Name: "stop-timeout", Label: "Shutdown timeout", Hint: "After this time the power is cut.",
+			Value: ui.DurationOrEmpty(c.StopTime().Milliseconds()),
+		}, into(&set.StopTimeoutMs)),
+		textSetting(ui.Choose(ui.Field{
+			Name: "freeze", Label: "Freeze for backups", Hint: "The guest agent freezes the file systems for backups and replicas.", Value: c.Freeze,
+		}, freezeOptions(a.Page)...), into(&set.Hardware.Freeze)),
+		durationSetting(ui.Field{
+			Name: "freeze-every", Label: "Freeze for a replica every", Hint: "Empty: one hour.", Advanced: true,
+			Value: ui.DurationOrEmpty(c.FreezeEvery.Milliseconds()),
+		}, into(&set.Hardware.FreezeEveryMs)),
+	}
+})
+
+var setVMFirmware = vmForm{
+	title: "Firmware",
+	intro: "The firmware, Secure Boot, its certificates and the TPM can be changed only while the VM is off. " +
+		"The rest applies at its next start.",
+}.setting(func(a ui.Request, m *vmDetails, set *apipb.VmSet) []vmSetting {
+	c, h := m.Config, set.Hardware
+	return []vmSetting{
+		textSetting(ui.Choose(ui.Field{
+			Name: "firmware", Label: "Firmware", Hint: "A guest boots only with the firmware for which it was installed.", Value: c.Firmware,
+		}, firmwareOptions...), into(&h.Firmware)),
+		booleanSetting(ui.Choose(ui.Field{Name: "secure-boot", Label: "Secure Boot", Value: strconv.FormatBool(c.SecureBoot)},
+			booleanOptions(a.Page)...),
+			into(&h.SecureBoot)),
+		booleanSetting(ui.Choose(ui.Field{Name: "tpm", Label: "TPM", Value: strconv.FormatBool(c.TPM)}, booleanOptions(a.Page)...), into(&h.Tpm)),
+		textSetting(ui.Choose(ui.Field{Name: "clock", Label: "Hardware clock", Value: c.Clock}, clockOptions(a.Page)...), into(&h.Clock)),
+		textSetting(ui.Field{
+			Name: "machine-type", Label: "Machine type", Value: c.MachineType, Options: ui.NameOptions([]string{"latest"}), Must: true,
+		},
+			into(&h.MachineType)),
+		booleanSetting(ui.Tick(ui.Field{Name: "upgrade-devices", Label: "Add the devices that new VMs get"}, false), storeIn(&h.UpgradeDevices)),
+		booleanSetting(ui.Tick(ui.Field{Name: "update-certificates", Label: "Add the Secure Boot certificates that new VMs get"}, false),
+			storeIn(&h.UpdateCertificates)),
+	}
+})
+
+// policy completes a form for `clusterctl group set`.
+func (f vmForm) policy(settings func(a ui.Request, g *apipb.GroupInfo, r *apipb.GroupSetRequest) []vmSetting) ui.Wizard {
+	return f.editing(func(a ui.Request, _ ui.Input, m *vmDetails) (vmEdit, error) {
+		if m.Group == nil {
+			return vmEdit{}, i18n.Fault("%s is not highly available.", m.Name)
+		}
+		r := &apipb.GroupSetRequest{Name: m.Name}
+		return vmEdit{
+			settings(a, m.Group, r), ui.Clusterctl("group set", m.Name), ui.Calling(ui.Service.GroupSet, r, i18n.Say("%s was changed.", m.Name)),
+		}, nil
+	})
+}
+
+var setVMFailover = vmForm{
+	title: "Failover", intro: "These settings decide where and in which order the cluster starts the VM. They apply at once.",
+}.policy(func(a ui.Request, g *apipb.GroupInfo, r *apipb.GroupSetRequest) []vmSetting {
+	p := g.GetPolicy()
+	var nodes []ui.Option
+	for _, n := range a.Status.Nodes {
+		nodes = append(nodes, ui.Option{Value: n.Name})
+	}
+	return []vmSetting{
+		textSetting(ui.Choose(ui.Field{Name: "priority", Label: "Priority", Value: cmp.Or(p.GetPriority(), "medium")}, a.PriorityOptions()...),
+			into(&r.Priority)),
+		namesSetting(ui.Field{
+			Name: "preferred", Label: "Preferred nodes", Hint: "Separated by commas, the most preferred first.", Options: nodes,
+		},
+			p.GetPreferred(), "none", func(all []string) { r.Preferred = &apipb.NodeNames{Names: all} }),
+		namesSetting(ui.Field{Name: "possible", Label: "Possible nodes", Hint: "Separated by commas. Empty: all nodes.", Options: nodes},
+			p.GetPossible(), "any", func(all []string) { r.Possible = &apipb.NodeNames{Names: all} }),
+		textSetting(ui.Field{
+			Name: "failback", Label: "Failback", Hint: "`never`, `at-once`, or hours of the day in UTC, as in `22-6`.", Must: true,
+			Value: cmp.Or(p.GetFailback(), "never"), Options: failbackOptions(a.Page),
+		}, into(&r.Failback)),
+		numberSetting(ui.Field{
+			Name: "failovers", Label: "Failover limit", Hint: "Empty: no limit.", Value: numberOrEmpty(int64(p.GetMaxFailovers())),
+		}, "unlimited", intoNumber(&r.MaxFailovers)),
+		durationSetting(ui.Field{Name: "failover-period", Label: "Period of the limit", Value: ui.DurationOrEmpty(p.GetFailoverPeriodMs())},
+			into(&r.FailoverPeriodMs)),
+		namesSetting(ui.Field{Name: "after", Label: "Starts after", Hint: "VMs that must run first, separated by commas."},
+			p.GetAfter(), "none", func(all []string) { r.After = &apipb.GroupNames{Names: all} }),
+		durationSetting(ui.Field{
+			Name: "after-delay", Label: "Start delay", Hint: "How long those VMs must have run.", Value: ui.DurationOrEmpty(p.GetAfterDelayMs()),
+		}, into(&r.AfterDelayMs)),
+	}
+})
+
+var setVMWatch = vmForm{
+	title: "Health checks", intro: "The cluster can act if a VM hangs although its node is healthy.",
+}.policy(func(a ui.Request, g *apipb.GroupInfo, r *apipb.GroupSetRequest) []vmSetting {
+	w, checks, unit := g.GetWatch(), "none", ""
+	for _, item := range w.GetItems() {
+		switch before := map[string]string{"agent": "agent,"}[checks]; item.What {
+		case "QEMU": // it is listed first, and whenever anything is checked
+			checks = "qemu"
+		case "guest agent":
+			checks = "agent"
+		case "disk":
+			checks = before + "disk"
+		default:
+			unit = item.What
+		}
+	}
+	watch := ui.Choose(ui.Field{Name: "watch", Label: "Check", Value: checks}, ui.Option{Value: "none", Text: a.T("none")},
+		ui.Option{Value: "qemu", Text: "QEMU"}, ui.Option{Value: "agent", Text: a.T("QEMU and the guest agent")},
+		ui.Option{Value: "disk", Text: a.T("QEMU and the disks")},
+		ui.Option{Value: "agent,disk", Text: a.T("QEMU, the guest agent and the disks")})
+	inGuest := ui.Field{
+		Name: "watch-service", Label: "Service in the guest", Hint: "A systemd unit or a command. Empty: none.", Kind: "text", Value: unit,
+	}
+	return []vmSetting{
+		textSetting(watch, func(value string) {
+			r.Watch = &apipb.GroupNames{Names: slices.DeleteFunc(splitAt(value, ","), func(what string) bool { return what == "none" })}
+		}),
+		{inGuest, func(value string) ([]string, error) {
+			r.WatchService = &value
+			return []string{cmp.Or(value, "none")}, nil
+		}},
+		textSetting(ui.Choose(ui.Field{Name: "watch-action", Label: "On failure", Value: w.GetAction()}, watchActionOptions(a.Page)...),
+			into(&r.WatchAction)),
+		durationSetting(ui.Field{
+			Name: "watch-after", Label: "Tolerate a failure for", Hint: "Empty: the default.", Value: ui.DurationOrEmpty(w.GetAfterMs()),
+		}, into(&r.WatchAfterMs)),
+		numberSetting(ui.Field{
+			Name: "watch-limit", Label: "Limit of actions", Hint: "Empty: the default.", Value: numberOrEmpty(int64(w.GetLimit())), Advanced: true,
+		}, "0", intoNumber(&r.WatchLimit)),
+		durationSetting(ui.Field{
+			Name: "watch-period", Label: "Period of the limit", Hint: "Empty: the default.", Value: ui.DurationOrEmpty(w.GetPeriodMs()),
+			Advanced: true,
+		}, into(&r.WatchPeriodMs)),
+	}
+})
+
+var (
+	diskBusOptions  = ui.NameOptions(vm.DiskBuses)
+	nicModelOptions = ui.NameOptions(vm.CardModels)
+)

@@ -1,0 +1,68 @@
+package ui
+
+import (
+	"slices"
+
+	"quorate/cluster/answer"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+)
+
+// Health is the banner at the top of a page: the current status and the recommended actions.
+type Health struct {
+	Sign  string // well, busy, risk or bad
+	Title string
+	Texts []string
+	Acts  []Button
+	Forms []Opener
+	More  []*apipb.ProblemInfo
+	// About links to the page of the object with the worst problem.
+	About Link
+	// Unlisted is the number of further problems that are not shown.
+	Unlisted int
+}
+
+// Opener is a link to a wizard.
+type Opener struct{ Path, Says string }
+
+// maxProblems is how many problems are listed below the worst one. The loss of a rack causes hundreds.
+const maxProblems = 6
+
+// Worst returns the banner for the problems of the given kinds, or for all problems. If there are none, its
+// title is healthy.
+func (p Page) Worst(well string, kinds ...string) Health {
+	all := slices.DeleteFunc(slices.Clone(p.Status.Problems), func(x *apipb.ProblemInfo) bool {
+		return len(kinds) > 0 && !slices.Contains(kinds, x.Kind) && !p.concernsAll(x)
+	})
+	if len(all) == 0 {
+		return Health{Sign: "well", Title: well}
+	}
+	first, more := all[0], all[1:]
+	h := Health{Sign: "risk", Title: i18n.Sentence(p.ReportedText(first.Text))}
+	h.Texts = []string{p.ReportedText(first.Means), p.ReportedText(first.Remedy)}
+	h.More, h.Unlisted = more[:min(maxProblems, len(more))], max(0, len(more)-maxProblems)
+	if path := p.PageOf(first.Subject); path != "" && path != p.Path {
+		h.About = Link{path, first.Subject}
+	}
+	if first.Severity == answer.Critical {
+		h.Sign = "bad"
+	}
+	return h
+}
+
+// concernsAll reports whether a problem must be shown on every page.
+func (p Page) concernsAll(x *apipb.ProblemInfo) bool { return x.Kind == "quorum" && p.Status.Stale }
+
+// Explain adds the problems of the page's subject to its banner, with their impact and remedy.
+func (p *Page) Explain(subject string, kinds ...string) {
+	if p.Status.Stale {
+		p.Health = Health{
+			Sign: "bad", Title: p.T("The state of %s is not known.", subject), Texts: []string{p.T("Last known: %s", p.Health.Title)},
+		}
+	}
+	for _, x := range p.Status.Problems {
+		if x.Subject == subject && slices.Contains(kinds, x.Kind) || p.concernsAll(x) {
+			p.Health.More = append(p.Health.More, x)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package ui
+
+import (
+	"cmp"
+	"context"
+
+	"quorate/cluster/console/internal/i18n"
+)
+
+type jobView struct {
+	Step, Command string
+	Again         string // URL of the wizard, set after a failure
+	Back          string
+	Cancel        []Opener
+	Outcome
+}
+
+// jobPage renders the progress of a job and finally its result.
+func jobPage(a Request) error {
+	j := a.Server.Jobs.Of(a.User, a.Query.Get("id"))
+	if j == nil {
+		return i18n.Fault("this node does not know the task: if another node started it, the other pages show its effect")
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	v := &jobView{Command: j.command.String(), Back: cmp.Or(j.back, "/"), Cancel: a.JobButtons(j)}
+	if j.end != nil {
+		v.Outcome = *j.end
+	}
+	a.View = v
+	switch {
+	case j.end == nil:
+		v.Step = j.step.In(a.Lang)
+		a.Health = Health{Sign: "busy", Title: a.T(j.Title), Texts: []string{a.T("The task continues even if you leave this page.")}}
+	case j.err != nil:
+		v.Outcome, v.Again = Outcome{}, j.again
+		a.Health = Health{Sign: "bad", Title: a.T("%s: failed.", a.T(j.Title)), Texts: []string{i18n.Sentence(i18n.ErrorText(a.Lang, j.err))}}
+	default:
+		a.Health = Health{Sign: "well", Title: j.end.Text.In(a.Lang)}
+		if j.end.Partial {
+			a.Health.Sign = "bad"
+		}
+		if r := j.end.Report; r != nil && r.Errors+r.Warnings > 0 {
+			a.Health.Sign = "risk"
+			if r.Errors > 0 {
+				a.Health.Sign = "bad"
+			}
+		}
+	}
+	return nil
+}
+
+// JobCells returns the title of a job, which links to its page, and its state.
+func (p Page) JobCells(j *job) []PanelCell {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	state := PanelCell{Text: p.Word("running"), Detail: j.step.In(p.Lang)}
+	if j.err != nil {
+		state = PanelCell{Sign: "bad", Text: p.Word("failed"), Detail: i18n.ErrorText(p.Lang, j.err)}
+	} else if j.end != nil {
+		state = TextCell(j.end.Text.In(p.Lang))
+	}
+	return []PanelCell{{Text: p.T(j.Title), Link: "/job?id=" + Escape(j.ID)}, state}
+}
+
+// JobButtons returns the button that cancels a job, if that is possible.
+func (p Page) JobButtons(j *job) []Opener {
+	if !j.cancellable || j.Ended() {
+		return nil
+	}
+	return []Opener{{"/wizard?do=job-cancel&job=" + Escape(j.ID), p.T("Cancel")}}
+}
+
+var cancelJob = Wizard{
+	Title: "Cancel a task", Intro: "It ends without a result.", Operators: true, ByTag: true, Back: BackTo("/tasks"), Fields: Carrying("job"),
+	Prepare: func(a Request, in Input) (Plan, error) {
+		j := a.Server.Jobs.Of(a.User, in.Get("job"))
+		if j == nil || a.JobButtons(j) == nil {
+			return Plan{}, i18n.Fault("this node runs no such task of yours that can be cancelled")
+		}
+		return Plan{
+			Title: a.T("Cancel this task?"), Facts: []Fact{{a.T("Form"), a.T(j.Title)}}, Command: j.command.Then(Command{"^C"}),
+			Run: func(context.Context, Service, func(i18n.Phrase)) (Outcome, error) {
+				j.cancel()
+				<-j.Done
+				return Outcome{Text: i18n.Say("The task was cancelled.")}, nil
+			},
+		}, nil
+	},
+}

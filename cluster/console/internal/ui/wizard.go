@@ -1,0 +1,255 @@
+package ui
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"quorate/cluster/access"
+	"quorate/cluster/console/internal/i18n"
+)
+
+// Wizard is a multi-step form. It collects input, shows the plan, and then executes it.
+type Wizard struct {
+	Title, Intro string
+	// Operators allows operators to use the wizard, not only administrators.
+	Operators bool
+	// ByTag also allows users who have the role only for the VMs with some tag.
+	ByTag bool
+	// AtOnce applies a harmless change without a confirmation. The plan is shown only on request.
+	AtOnce bool
+	// Cancellable means that the job can be ended at any time without leaving anything behind. Other jobs are
+	// cancelled through their tasks in the cluster.
+	Cancellable bool
+	// Back returns the page to which Cancel leads, and which shows the result of a quick job. It is optional.
+	Back func(in Input) string
+	// ShowsJob shows the page of the job, even if it was quick, instead of going back.
+	ShowsJob bool
+	Fields   func(a Request, in Input) ([]Field, error)
+	// Prepare returns the plan, or the reason why it is not possible. It changes nothing. A wizard that has no questions
+	// begins with its plan.
+	Prepare func(a Request, in Input) (Plan, error)
+	// OnlyRoot means that the plan has no work: root on a node must run its command.
+	OnlyRoot bool
+}
+
+// Plan describes the action that the user is asked to confirm.
+type Plan struct {
+	Title   string
+	PointMs int64 // time of the restore point concerned, or 0
+	Facts   []Fact
+	Warning string
+	Command Command
+	Run     Work
+}
+
+// Fact is a text with its name, in a plan or a result.
+type Fact struct{ Name, Text string }
+
+// Work is what a job does. It reports its progress with tell.
+type Work func(ctx context.Context, api Service, tell func(i18n.Phrase)) (Outcome, error)
+
+// BackTo is a wizard.back that always leads to one page.
+func BackTo(path string) func(Input) string { return func(Input) string { return path } }
+
+// BackToNamed is a wizard.back that leads to the page of the object in the field "name".
+func BackToNamed(path string) func(Input) string {
+	return func(in Input) string { return path + "?name=" + Escape(in.Get("name")) }
+}
+
+// WizardView is a step of a wizard.
+type WizardView struct {
+	Name, Form string // Form is a unique ID that makes the submission idempotent
+	Intro      string
+	Fields     []Field
+	Advanced   []Field
+	Secrets    []Field
+	// Unfolded opens the advanced part, because the user has changed something in it.
+	Unfolded bool
+	Fault    string
+	Plan     *Plan
+	OnlyRoot bool
+	AtOnce   bool
+	// OnlyPlan means that the wizard has no questions.
+	OnlyPlan bool
+	Cancel   string
+	Given    []given // for the next step
+}
+
+type given struct{ Name, Value string }
+
+// may reports whether the user may use the wizard.
+func (z Wizard) may(u User) bool {
+	role := u.Role
+	if z.ByTag {
+		role = u.Caller().HighestRole()
+	}
+	return role == access.Administrator || z.Operators && role == access.Operator
+}
+
+func (s *Server) wizardPage(w http.ResponseWriter, r *http.Request, u User) {
+	if err := r.ParseForm(); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	name, in := r.Form.Get("do"), Input(r.Form)
+	z, is := s.Wizards[name]
+	if !is {
+		http.NotFound(w, r)
+		return
+	}
+	p := Page{Lang: i18n.LanguageOf(r), Node: s.Node, User: u, Path: "/wizard", Still: true}
+	v := &WizardView{
+		Name: name, Form: cmp.Or(in.Get("form"), rand.Text()), Intro: z.Intro, OnlyRoot: z.OnlyRoot, AtOnce: z.AtOnce,
+	}
+	p.View = v
+	if z.Back != nil {
+		v.Cancel = z.Back(in)
+	}
+	p.section = v.Cancel
+	step := in.Get("step")
+	confirmed := r.Method == http.MethodPost && step == "do" && !v.OnlyRoot
+	j := s.Jobs.Of(u, v.Form)
+	if !confirmed || j == nil {
+		// Check the confirmed plan again. This detects that another node executed it before failing.
+		if err := s.ask(r, z, &p, v, in, r.Method == http.MethodPost && step != "change"); err != nil {
+			s.RenderError(w, p, err)
+			return
+		}
+		j = s.Jobs.Of(u, v.Form) // the other request of a double click may have started the job meanwhile
+	}
+	if confirmed && j == nil && v.Plan != nil && v.Fault == "" {
+		var err error
+		if j, err = s.beginPlan(z, v, u); err != nil {
+			v.Fault = i18n.Sentence(i18n.ErrorText(p.Lang, err))
+		}
+	}
+	if confirmed && j != nil {
+		j.awaitBriefly(r.Context())
+		err := j.Failure()
+		if err == nil || !z.AtOnce || v.Plan == nil {
+			s.toJob(w, r, j)
+			return
+		}
+		v.Fault, v.Form = i18n.Sentence(i18n.ErrorText(p.Lang, err)), rand.Text() // the corrected form is a new submission
+	}
+	if z.AtOnce && v.Fault != "" && !v.OnlyPlan {
+		v.Plan = nil
+	}
+	s.Render(w, "wizard.html", p)
+}
+
+// beginPlan starts the job of a confirmed plan.
+func (s *Server) beginPlan(z Wizard, v *WizardView, u User) (*job, error) {
+	again := url.Values{"do": {v.Name}}
+	for _, g := range v.Given {
+		again.Add(g.Name, g.Value)
+	}
+	j := &job{ID: v.Form, Title: z.Title, command: v.Plan.Command, again: "/wizard?" + again.Encode(), cancellable: z.Cancellable}
+	if !z.ShowsJob {
+		j.back = v.Cancel
+	}
+	return s.begin(j, u, v.Plan.Run)
+}
+
+// ErrRole is returned to users who open the URL of a wizard that their role does not allow.
+var ErrRole = i18n.Fault("your role does not allow this: ask root on a node, who gives roles with `clusterctl user add`")
+
+// ask builds the current step of a wizard: the plan if the input is valid, and otherwise the form.
+func (s *Server) ask(r *http.Request, z Wizard, p *Page, v *WizardView, in Input, answered bool) error {
+	ctx, cancel := context.WithTimeout(r.Context(), ViewTime)
+	defer cancel()
+	a, err := s.NewViewRequest(ctx, p, r.Form)
+	if err == nil && !z.may(p.User) {
+		err = ErrRole
+	}
+	if err != nil {
+		return err
+	}
+	p.Health = Health{Sign: "well", Title: p.T(z.Title)}
+	return z.Step(a, v, in, answered)
+}
+
+// Step builds the form fields and, if the form was submitted, the plan.
+func (z Wizard) Step(a Request, v *WizardView, in Input, answered bool) (err error) {
+	var fields []Field
+	if z.Fields != nil {
+		if fields, err = z.Fields(a, in); err != nil {
+			return err
+		}
+	}
+	v.OnlyPlan = !slices.ContainsFunc(fields, func(f Field) bool { return f.Kind != "hidden" && !f.IsSecret() })
+	if v.OnlyPlan && !answered {
+		for _, f := range fields {
+			url.Values(in).Set(f.Name, f.Value)
+		}
+	}
+	v.arrange(fields, in, answered || in.Get("step") == "change")
+	if !answered && !v.OnlyPlan {
+		return nil
+	}
+	if v.Fault = firstRefusal(a.Page, slices.Concat(v.Fields, v.Advanced), in); v.Fault != "" {
+		return nil
+	}
+	plan, err := z.Prepare(a, in)
+	if err != nil {
+		v.Fault = i18n.Sentence(i18n.ErrorText(a.Lang, err))
+		return nil
+	}
+	if v.Plan = &plan; answered && in.Get("step") == "do" {
+		v.Fault = firstRefusal(a.Page, v.Secrets, in)
+	}
+	return nil
+}
+
+// arrange fills the fields with the input, and sorts them into the parts of the form.
+func (v *WizardView) arrange(fields []Field, in Input, submitted bool) {
+	for _, f := range fields {
+		if f.IsSecret() {
+			f.Value = ""
+			v.Secrets = append(v.Secrets, f)
+			continue
+		}
+		before := f
+		if f.fill(in, submitted); f.Advanced {
+			v.Advanced = append(v.Advanced, f)
+			v.Unfolded = v.Unfolded || f.Value != before.Value || !slices.Equal(f.Values, before.Values)
+		} else {
+			v.Fields = append(v.Fields, f)
+		}
+		values := in[f.Name]
+		if values == nil && (f.Kind == "tick" || f.Kind == "several") && submitted && (before.Value != "" || before.Values != nil) {
+			values = []string{""} // otherwise the link back from a failed job would restore the default
+		}
+		for _, value := range values {
+			v.Given = append(v.Given, given{f.Name, value})
+		}
+	}
+}
+
+func firstRefusal(p *Page, fields []Field, in Input) string {
+	for _, f := range fields {
+		if text := f.refusal(p, in); text != "" {
+			return text
+		}
+	}
+	return ""
+}
+
+// ErrNoChange refuses a form in which the user has changed nothing.
+var ErrNoChange = i18n.Fault("no setting was changed")
+
+// SettingsChanged is the result of a form that has no more to say.
+var SettingsChanged = i18n.Say("The settings were changed.")
+
+// TypedName confirms an irreversible action: it fails unless the user typed the object's name.
+func TypedName(in Input, name string) error {
+	if !strings.EqualFold(in.Get("confirm"), name) {
+		return i18n.Fault("type %s to confirm, not %q", name, in.Get("confirm"))
+	}
+	return nil
+}
