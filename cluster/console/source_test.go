@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"quorate/cluster/console/internal/i18n"
+	"quorate/internal/vmsetting"
 )
 
 // consoleSources returns the console's templates and its Go files without the tests, by path.
@@ -52,7 +53,7 @@ var (
 	formatVerb         = regexp.MustCompile(`%[a-z]`)
 )
 
-// usedTexts returns the texts that the templates and the code translate.
+// usedTexts returns the texts that the templates and the code translate, with those of the table of VM settings.
 func usedTexts(t *testing.T) map[string]bool {
 	used := map[string]bool{}
 	for _, text := range consoleSources(t) {
@@ -66,6 +67,13 @@ func usedTexts(t *testing.T) map[string]bool {
 			}
 		}
 	}
+	for _, row := range vmsetting.Table {
+		used[row.Label], used[row.Hint] = true, true
+		for _, label := range row.WordLabels {
+			used[label] = true
+		}
+	}
+	delete(used, "") // a row without a hint
 	return used
 }
 

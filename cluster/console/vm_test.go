@@ -205,7 +205,7 @@ func TestVMFormsRefuseBadInput(t *testing.T) {
 	for _, test := range [][3]string{
 		{"vm-size", "", "no setting was changed"},
 		{"vm-size", "memory=4", `Memory: "4"`},
-		{"vm-size", "cpus=0", "at least 1"},
+		{"vm-size", "cpus=0", "from 1 to 255"},
 		{"vm-nic-add", "network=br-local", "br-local cannot be chosen"},
 		{"vm-nic-add", "vlan=4095", "from 1 to 4094"},
 		{"vm-disk-add", "size=1G&was=0/1", "have changed since"},

@@ -133,7 +133,7 @@ func TestWizardsRefuse(t *testing.T) {
 		{anna, machine("memory", "much"), "much"},
 		{anna, machine("volume", "Volume9"), "Volume9 cannot be chosen now"},
 		{anna, machine("start", "yes"), "only VMs that are highly available"},
-		{anna, machine("cpus", "0"), "CPUs: type a whole number of at least 1"},
+		{anna, machine("cpus", "0"), "CPUs: type a whole number from 1 to 255"},
 		{anna, url.Values{"do": {"delete"}, "step": {"do"}, "name": {"web1"}, "confirm": {"web2"}}, "type web1 to confirm"},
 		{
 			anna,

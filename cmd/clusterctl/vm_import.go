@@ -99,7 +99,7 @@ interrupted, so with --from, root on this node needs a key that ssh can use with
 
 // helpForImport says of the settings that the files of another hypervisor describe that they stay as they are.
 func helpForImport(s vmsetting.Setting) string {
-	if slices.Contains([]string{"memory_mib", "cpus", "sockets", "os", "firmware", "secure_boot", "tpm", "clock", "boot"}, s.Key) {
+	if s.Imported {
 		s.Default = "unchanged"
 	}
 	return helpForNew(s)

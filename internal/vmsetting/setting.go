@@ -8,8 +8,10 @@
 package vmsetting
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -80,6 +82,8 @@ type Setting struct {
 	Required bool
 	// Removable marks an upper limit, which "none" removes.
 	Removable bool
+	// Imported marks a setting that the files of another hypervisor describe. An import keeps it, unless a flag overrides it.
+	Imported bool
 
 	// Help describes the setting in --help and in the manual. A word in backquotes names the flag's value.
 	Help string
@@ -185,4 +189,18 @@ func (s Setting) Describe(value any) string {
 		return fmt.Sprintf("%d MiB", value)
 	}
 	return fmt.Sprint(value)
+}
+
+// ParseDifference returns the value that Describe has formatted.
+func (s Setting) ParseDifference(text string) (any, error) {
+	switch s.Kind {
+	case Switch:
+		return strconv.ParseBool(cmp.Or(text, "false"))
+	case Count, Memory:
+		return strconv.ParseInt(strings.TrimSuffix(cmp.Or(text, "0"), " MiB"), 10, 64)
+	case Duration:
+		return time.ParseDuration(cmp.Or(text, "0"))
+	default:
+		return text, nil
+	}
 }

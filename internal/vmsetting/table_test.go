@@ -127,6 +127,20 @@ func TestRequestsCarryEachSettingAlone(t *testing.T) {
 	}
 }
 
+func TestDifferencesAreReadBack(t *testing.T) {
+	for s, zero := range vmsetting.In(vm.Settings{}) {
+		if !s.Applies.CanWait() {
+			continue
+		}
+		for _, value := range []any{zero, example(s)} {
+			text := s.Describe(value)
+			if got, err := s.ParseDifference(text); err != nil || reflect.TypeOf(got) != reflect.TypeOf(value) || s.Describe(got) != text {
+				t.Errorf("%s: %q is read as %#v, %v; want %#v", s.Key, text, got, err, value)
+			}
+		}
+	}
+}
+
 func TestChangeTellsAnEmptyValueFromNone(t *testing.T) {
 	got := vmsetting.Read(&apipb.VmSet{Tags: &apipb.VmTags{}, MaxCpus: new(int32(0)), Hardware: &apipb.VmSetHardware{Tpm: new(false)}})
 	if diff := cmp.Diff(vmsetting.Values{"tags": []string(nil), "max_cpus": int64(0), "tpm": false}, got); diff != "" {

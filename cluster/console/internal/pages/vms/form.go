@@ -188,11 +188,6 @@ func numberSetting(f ui.Field, zero string, set func(int64)) vmSetting {
 	return parsedSetting(f, zero, ui.ParseNumber, numberOrEmpty, set)
 }
 
-// memorySetting sets MiB.
-func memorySetting(f ui.Field, set func(int64)) vmSetting {
-	return parsedSetting(f, "none", parseMemory, ui.ExactSize, func(bytes int64) { set(bytes >> 20) })
-}
-
 func parseMemory(text string) (int64, error) {
 	size, err := quantity.Size(text, quantity.Memory)
 	if err == nil && size < 1<<20 {
@@ -226,7 +221,7 @@ func splitAt(text, separators string) (parts []string) {
 // tagsSetting separates tags by commas. If one of the current tags contains a comma, it takes one on each line.
 func tagsSetting(f ui.Field, current []string, set func([]string)) vmSetting {
 	separators := ",\n"
-	f.Name, f.Label, f.Kind, f.Value = "tag", i18n.Say("Tags").Text, "text", strings.Join(current, ", ")
+	f.Kind, f.Value = "text", strings.Join(current, ", ")
 	if strings.Contains(strings.Join(current, ""), ",") {
 		separators, f.Kind, f.Value, f.Hint = "\n", "lines", strings.Join(current, "\n"), i18n.Say("One on each line.").Text
 	}

@@ -3,6 +3,7 @@ package vms
 import (
 	"cmp"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -10,7 +11,7 @@ import (
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
 	"quorate/internal/quantity"
-	"quorate/resources/vm"
+	"quorate/internal/vmsetting"
 )
 
 // vmSection is a part of the settings tab.
@@ -38,46 +39,39 @@ type vmDevice struct {
 // vmPendingChange is a change that a running VM gets at its next start.
 type vmPendingChange struct{ Name, Now, Next string }
 
-// vmSettingNames are the names of the keys of a settings file, and the beginnings of those of devices (see VmDifference).
-var vmSettingNames = map[string]i18n.Phrase{
-	"memory_mib": i18n.Say("Memory"), "cpus": i18n.Say("CPUs"), "sockets": i18n.Say("Sockets"), "max_memory_mib": i18n.Say("Maximum memory"),
-	"max_cpus": i18n.Say("Maximum CPUs"), "cpu_model": i18n.Say("CPU model"), "machine_type": i18n.Say("Machine type"),
-	"firmware":    i18n.Say("Firmware"),
-	"secure_boot": i18n.Say("Secure Boot"), "tpm": i18n.Say("TPM"), "clock": i18n.Say("Hardware clock"), "boot": i18n.Say("Boot from"),
-	"iso": i18n.Say("CD drive"), "drivers": i18n.Say("Drivers CD"), "tablet": i18n.Say("USB tablet"),
-	"generation_id": i18n.Say("Generation ID"),
-	"hyperv":        i18n.Say("Hyper-V enlightenments"), "uuid": i18n.Say("UUID"), "kernel": i18n.Say("Kernel"),
-	"initrd": i18n.Say("Initial RAM disk"),
-	"append": i18n.Say("Kernel command line"), "disk ": i18n.Say("Disk"), "card ": i18n.Say("NIC"),
-	"limits of ": i18n.Say("Limits of the disk"),
+// vmDeviceNames are the names for the beginnings of the differences of devices (see VmDifference).
+var vmDeviceNames = map[string]i18n.Phrase{
+	"disk ": i18n.Say("Disk"), "card ": i18n.Say("NIC"), "limits of ": i18n.Say("Limits of the disk"),
 }
 
 func vmPendingChanges(p *ui.Page, waits []*apipb.VmDifference) (out []vmPendingChange) {
 	for _, d := range waits {
-		name := strings.ReplaceAll(d.Setting, "_", " ") // a setting of a later version
-		for key, known := range vmSettingNames {
-			if rest, is := strings.CutPrefix(d.Setting, key); is && (rest == "" || strings.HasSuffix(key, " ")) {
-				name = strings.TrimSpace(known.In(p.Lang) + " " + rest)
-			}
-		}
-		out = append(out, vmPendingChange{name, vmDifferenceText(p, d.Setting, d.Now), vmDifferenceText(p, d.Setting, d.Next)})
+		out = append(out, vmPendingChange{
+			vmDifferenceName(p, d.Setting), vmDifferenceText(p, d.Setting, d.Now), vmDifferenceText(p, d.Setting, d.Next),
+		})
 	}
 	return out
 }
 
-func vmDifferenceText(p *ui.Page, setting, value string) string {
-	mib, err := strconv.ParseInt(strings.TrimSuffix(value, " MiB"), 10, 64)
-	switch {
-	case err == nil && strings.HasSuffix(setting, "_mib"):
-		return quantity.Text(mib << 20)
-	case value == "true":
-		return p.T("yes")
-	case setting == "secure_boot" || setting == "tpm" || setting == "tablet" || setting == "hyperv":
-		return p.T("no")
-	case value != "" && (setting == "iso" || setting == "drivers"):
-		return filepath.Base(value)
+func vmDifferenceName(p *ui.Page, setting string) string {
+	if row, has := vmsetting.ByKey(setting); has {
+		return p.T(row.Label)
 	}
-	return cmp.Or(value, p.T("none"))
+	for prefix, name := range vmDeviceNames {
+		if device, is := strings.CutPrefix(setting, prefix); is {
+			return name.In(p.Lang) + " " + device
+		}
+	}
+	return strings.ReplaceAll(setting, "_", " ") // a setting of a later version
+}
+
+func vmDifferenceText(p *ui.Page, setting, text string) string {
+	if row, has := vmsetting.ByKey(setting); has {
+		if value, err := row.ParseDifference(text); err == nil {
+			text = rowText(p, row, value)
+		}
+	}
+	return cmp.Or(text, p.T("none"))
 }
 
 // vmSections builds the settings tab. If changes is set, the sections have links to their wizards.
@@ -113,47 +107,45 @@ func (m *vmDetails) pendingFor(setting string) *apipb.VmDifference {
 func (m *vmDetails) CD() string { return strings.TrimPrefix(filepath.Base(m.Config.ISO), ".") }
 
 func vmHardwareSections(p *ui.Page, m *vmDetails) []vmSection {
-	c := m.Config
-	setting := func(key, text string) vmFact {
-		f := vmFact{Name: vmSettingNames[key].In(p.Lang), Text: cmp.Or(text, p.T("none"))}
+	values := vmsetting.Of(m.Config)
+	values["tags"] = m.Tags
+	if m.CpuNext != "" && m.CpuNext != m.Config.CPUModel {
+		values["cpu_model"] = m.Config.CPUModel + " (" + m.CpuNext + ")"
+	}
+	fact := func(key string) vmFact {
+		row, _ := vmsetting.ByKey(key)
+		f := vmFact{Name: p.T(row.Label), Text: rowText(p, row, values[key])}
 		if d := m.pendingFor(key); d != nil {
 			f.Pending, f.Now = true, vmDifferenceText(p, key, d.Now)
 		}
 		return f
 	}
-	section := func(wizard, title string, facts ...vmFact) vmSection {
-		return vmSection{ID: wizard, Title: title, Links: []ui.Link{{Path: m.Wizard(wizard), Text: p.T("Change")}}, Facts: facts}
+	section := func(form vmsetting.Form, title string, others ...vmFact) vmSection {
+		s := vmSection{ID: string(form), Title: title, Links: []ui.Link{{Path: m.Wizard(string(form)), Text: p.T("Change")}}}
+		for _, row := range rowsOfForm(form) {
+			s.Facts = append(s.Facts, fact(row.Key))
+		}
+		s.Facts = append(s.Facts, others...)
+		return s
 	}
-	general := section("vm-notes", p.T("General"), vmFact{Name: p.T("Name"), Text: m.Name},
-		vmFact{Name: p.T("Description"), Text: c.Description}, vmFact{Name: p.T("Tags"), Text: strings.Join(m.Tags, ", ")},
-		vmFact{Name: p.T("System"), Text: systemName(p, c.OS)}, vmFact{Name: p.T("Directory"), Text: m.Folder})
+	general := section("vm-notes", p.T("General"),
+		vmFact{Name: p.T("System"), Text: systemName(p, m.Config.OS)}, vmFact{Name: p.T("Directory"), Text: m.Folder})
+	general.Facts = slices.Insert(general.Facts, 0, vmFact{Name: p.T("Name"), Text: m.Name})
 	if m.isStopped() {
 		general.Links = append(general.Links, ui.Link{Path: m.Wizard("vm-rename"), Text: p.T("Rename")})
 	}
-	model := c.CPUModel
-	if m.CpuNext != "" && m.CpuNext != model {
-		model += " (" + m.CpuNext + ")"
+	cd := section("vm-cd", p.T("CD drives"), fact("iso"))
+	if m.Config.Drivers != "" {
+		cd.Facts = append(cd.Facts, fact("drivers"))
 	}
-	cd := section("vm-cd", p.T("CD drives"), setting("iso", m.CD()))
-	if c.Drivers != "" {
-		cd.Facts = append(cd.Facts, setting("drivers", filepath.Base(c.Drivers)))
-	}
-	firmware := section("vm-firmware", p.T("Firmware"), setting("firmware", ui.OptionText(firmwareOptions, cmp.Or(c.Firmware, vm.BIOS))),
-		setting("secure_boot", p.YesIf(c.SecureBoot)), setting("tpm", p.YesIf(c.TPM)),
-		setting("clock", ui.OptionText(clockOptions(p), c.Clock)), setting("machine_type", c.MachineType),
-		vmFact{Name: p.T("Missing devices"), Text: strings.Join(m.Group.GetMissingDevices(), ", ")},
-		vmFact{Name: p.T("Missing certificates"), Text: strings.Join(m.Certificates.GetMissing(), ", ")})
 	return []vmSection{
 		general,
-		section("vm-size", p.T("Memory and CPUs"), setting("memory_mib", quantity.Text(c.MemoryMiB<<20)), setting("cpus", strconv.Itoa(c.CPUs)),
-			setting("max_memory_mib", sizeOrEmpty(c.MaxMemoryMiB<<20)), setting("max_cpus", numberOrEmpty(int64(c.MaxCPUs))),
-			setting("sockets", strconv.Itoa(max(1, c.Sockets))), setting("cpu_model", model)),
+		section("vm-size", p.T("Memory and CPUs")),
 		vmDisksSection(p, m), vmNICsSection(p, m), cd,
-		section("vm-boot", p.T("Start and stop"), setting("boot", ui.OptionText(bootOptions(p), c.Boot)),
-			vmFact{Name: p.T("When the guest shuts down"), Text: ui.OptionText(shutdownOptions(p), c.OnShutdown)},
-			vmFact{Name: p.T("Shutdown timeout"), Text: p.SpanText(c.StopTime().Milliseconds())},
-			vmFact{Name: p.T("Freeze for backups"), Text: ui.OptionText(freezeOptions(p), c.Freeze)}),
-		firmware,
+		section("vm-boot", p.T("Start and stop")),
+		section("vm-firmware", p.T("Firmware"),
+			vmFact{Name: p.T("Missing devices"), Text: strings.Join(m.Group.GetMissingDevices(), ", ")},
+			vmFact{Name: p.T("Missing certificates"), Text: strings.Join(m.Certificates.GetMissing(), ", ")}),
 	}
 }
 

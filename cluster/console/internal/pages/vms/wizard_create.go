@@ -23,7 +23,7 @@ var newMachine = ui.Wizard{
 		basic, advanced, err := newMachineSettings(a, &apipb.VmCreateRequest{Hardware: &apipb.VmHardware{}})
 		fields := slices.Concat([]ui.Field{{Name: "name", Label: "Name", Kind: "text", Must: true}}, fieldsOfSettings(basic),
 			protectFields(a.Page, true))
-		return slices.Concat(fields, advancedFields(fieldsOfSettings(advanced)...), cloudInitFields(in)), err
+		return slices.Concat(fields, fieldsOfSettings(advanced), cloudInitFields(in)), err
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
 		r := &apipb.VmCreateRequest{Name: in.Get("name"), Hardware: &apipb.VmHardware{}}
@@ -64,18 +64,20 @@ func newMachineSettings(a ui.Request, r *apipb.VmCreateRequest) (basic, advanced
 		return nil, nil, ui.ErrNoVolume
 	}
 	library, err := media.Library(a)
-	h, none, usual := r.Hardware, a.T("none"), a.T("as usual for the system")
-	isos := ui.OrDefault(none, media.Options(library, media.IsISO)...)
+	h, none := r.Hardware, a.T("none")
+	rows := &newVMRows{page: a.Page, request: r, isos: media.Options(library, media.IsISO)}
+	iso := rows.take("iso", nil)
+	iso.Label, iso.Hint = i18n.Say("ISO image").Text, i18n.Say("Upload images under Media.").Text
+	tags := rows.take("tags", tagsOfNewVM(a.Page))
+	tags.Must = !a.Administers()
 	basic = []vmSetting{
-		textSetting(ui.Choose(ui.Field{Name: "os", Label: "System", Hint: "Determines the hardware defaults."}, systemOptions(a.Page)...),
-			storeIn(&h.Os)),
+		rows.take("os", ""),
 		textSetting(ui.Choose(ui.Field{Name: "volume", Label: "Volume"}, volumes...), storeIn(&r.Volume)),
-		memorySetting(ui.Field{Name: "memory", Label: "Memory", Value: "4 GiB", Must: true}, storeIn(&r.MemoryMib)),
-		numberSetting(ui.Field{Name: "cpus", Label: "CPUs", Value: "2", Must: true}, "0", func(n int64) { r.Cpus = int32(n) }),
+		rows.take("memory_mib", int64(4096)),
+		rows.take("cpus", int64(2)),
 		diskSizeSetting(ui.Field{Name: "disk", Label: "Disk", Hint: "The disk is thin provisioned.", Value: "40 GiB"}, storeIn(&r.DiskSize)),
-		textSetting(ui.Choose(ui.Field{Name: "iso", Label: "ISO image", Hint: "Upload images under Media."}, isos...), storeIn(&r.Iso)),
-		textSetting(ui.Choose(ui.Field{Name: "drivers", Label: "Drivers CD", Hint: "A second CD drive, as for virtio-win.iso."}, isos...),
-			storeIn(&h.Drivers)),
+		iso,
+		rows.take("drivers", nil),
 	}
 	if a.Administers() {
 		images := ui.OrDefault(none, media.Options(library, media.IsDiskImage)...)
@@ -84,23 +86,15 @@ func newMachineSettings(a ui.Request, r *apipb.VmCreateRequest) (basic, advanced
 	basic = append(basic,
 		textSetting(ui.Choose(ui.Field{Name: "network", Label: "Network"}, ui.OrDefault(none, a.NicNetworks()...)...),
 			func(network string) { r.Networks = []string{network} }),
-		tagsSetting(ui.Field{Hint: "Separate them with commas.", Must: !a.Administers()}, tagsOfNewVM(a.Page), storeIn(&h.Tags)))
-	choice := func(f ui.Field, options ...ui.Option) ui.Field {
-		return ui.Choose(f, ui.OrDefault(usual, options...)...)
-	}
-	return basic, []vmSetting{
-		textSetting(ui.Field{Name: "description", Label: "Description", Kind: "lines"}, storeIn(&h.Description)),
-		textSetting(choice(ui.Field{Name: "firmware", Label: "Firmware"}, firmwareOptions...), storeIn(&h.Firmware)),
-		booleanSetting(choice(ui.Field{Name: "secure-boot", Label: "Secure Boot"}, booleanOptions(a.Page)...), into(&h.SecureBoot)),
-		booleanSetting(choice(ui.Field{Name: "tpm", Label: "TPM"}, booleanOptions(a.Page)...), into(&h.Tpm)),
-		textSetting(choice(ui.Field{Name: "disk-bus", Label: "Disk bus"}, diskBusOptions...), storeIn(&h.DiskBus)),
-		textSetting(choice(ui.Field{Name: "card", Label: "NIC model"}, nicModelOptions...), storeIn(&h.CardModel)),
-		textSetting(choice(ui.Field{Name: "boot", Label: "Boot from"}, bootOptions(a.Page)...), storeIn(&h.Boot)),
-		memorySetting(ui.Field{Name: "max-memory", Label: "Maximum memory", Hint: "Empty: none can be added while the VM runs."},
-			storeIn(&h.MaxMemoryMib)),
-		numberSetting(ui.Field{Name: "max-cpus", Label: "Maximum CPUs", Hint: "Empty: none can be added while the VM runs."}, "none",
-			func(n int64) { h.MaxCpus = int32(n) }),
-	}, err
+		tags)
+	return basic, append(rows.rest(), deviceKindSettings(a.T("as usual for the system"), h)...), err
+}
+
+// deviceKindSettings returns the fields for the kinds of a new VM's disks and NICs. unset describes the default.
+func deviceKindSettings(unset string, h *apipb.VmHardware) []vmSetting {
+	bus := ui.Choose(ui.Field{Name: "disk-bus", Label: "Disk bus", Advanced: true}, ui.OrDefault(unset, diskBusOptions...)...)
+	model := ui.Choose(ui.Field{Name: "card", Label: "NIC model", Advanced: true}, ui.OrDefault(unset, nicModelOptions...)...)
+	return []vmSetting{textSetting(bus, storeIn(&h.DiskBus)), textSetting(model, storeIn(&h.CardModel))}
 }
 
 // tagsOfNewVM returns the tag that a VM needs if an administrator by tag creates it.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -31,15 +32,15 @@ var importMachine = ui.Wizard{
 		if err == nil && len(ui.VolumesOf(a)) == 0 {
 			err = ui.ErrNoVolume
 		}
+		settings := importSettings(a, &apipb.VmImportRequest{Hardware: &apipb.VmHardware{}}, media.Options(library, media.IsISO))
 		return append([]ui.Field{
 			{Name: "files", Label: "Files", Hint: "All selected disks become part of one VM.", Kind: "several", Options: files, Must: true},
 			{Name: "name", Label: "Name", Hint: "Empty: as in the files.", Kind: "text"},
-		}, append(fieldsOfSettings(importSettings(a, &apipb.VmImportRequest{Hardware: &apipb.VmHardware{}})),
-			vmstart.Field(a.Page, false), vmstart.EarlyField, vmstart.BandwidthField)...), err
+		}, append(fieldsOfSettings(settings), vmstart.Field(a.Page, false), vmstart.EarlyField, vmstart.BandwidthField)...), err
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
 		r := &apipb.VmImportRequest{Name: in.Get("name"), Files: in.All("files"), Hardware: &apipb.VmHardware{}}
-		flags, _, err := readSettings(a.Page, importSettings(a, r), in, nil)
+		flags, _, err := readSettings(a.Page, importSettings(a, r, nil), in, nil)
 		if err != nil {
 			return ui.Plan{}, err
 		}
@@ -106,25 +107,19 @@ func importFacts(p *ui.Page, m *apipb.VmImportResponse) []ui.Fact {
 }
 
 // importSettings returns the settings of an import, which write to r.
-func importSettings(a ui.Request, r *apipb.VmImportRequest) []vmSetting {
-	h, unchanged := r.Hardware, a.T("as the files say")
-	advanced := func(f ui.Field, options ...ui.Option) ui.Field {
-		f.Advanced = true
-		return ui.Choose(f, ui.OrDefault(unchanged, options...)...)
-	}
-	return []vmSetting{
+func importSettings(a ui.Request, r *apipb.VmImportRequest, isos []ui.Option) []vmSetting {
+	unchanged := a.T("as the files say")
+	rows := &newVMRows{page: a.Page, request: r, isos: isos, imports: true}
+	basic := []vmSetting{
 		textSetting(ui.Choose(ui.Field{Name: "volume", Label: "Volume"}, ui.VolumesOf(a)...), storeIn(&r.Volume)),
-		memorySetting(ui.Field{Name: "memory", Label: "Memory", Hint: "Empty: as in the files."}, storeIn(&r.MemoryMib)),
-		numberSetting(ui.Field{Name: "cpus", Label: "CPUs", Hint: "Empty: as in the files."}, "0", func(n int64) { r.Cpus = int32(n) }),
+		rows.take("memory_mib", nil),
+		rows.take("cpus", nil),
 		textSetting(ui.Choose(ui.Field{Name: "network", Label: "Network"}, ui.OrDefault(unchanged, a.NicNetworks()...)...),
 			func(network string) { r.Networks = []*apipb.ImportNetwork{{Network: network}} }),
-		textSetting(ui.Choose(ui.Field{Name: "os", Label: "System"}, ui.OrDefault(unchanged, systemOptions(a.Page)...)...), storeIn(&r.Os)),
-		textSetting(ui.Choose(ui.Field{Name: "firmware", Label: "Firmware"}, ui.OrDefault(unchanged, firmwareOptions...)...),
-			storeIn(&r.Firmware)),
-		booleanSetting(advanced(ui.Field{Name: "secure-boot", Label: "Secure Boot"}, booleanOptions(a.Page)...), into(&h.SecureBoot)),
-		booleanSetting(advanced(ui.Field{Name: "tpm", Label: "TPM"}, booleanOptions(a.Page)...), into(&h.Tpm)),
-		textSetting(advanced(ui.Field{Name: "disk-bus", Label: "Disk bus"}, diskBusOptions...), storeIn(&h.DiskBus)),
-		textSetting(advanced(ui.Field{Name: "card", Label: "NIC model"}, nicModelOptions...), storeIn(&h.CardModel)),
+		rows.take("os", nil),
+		rows.take("firmware", nil),
+	}
+	return slices.Concat(basic, rows.rest(), deviceKindSettings(unchanged, r.Hardware), []vmSetting{
 		textSetting(ui.Field{Name: "vm", Label: "VM of the appliance", Hint: "Needed if the appliance has several.", Advanced: true},
 			storeIn(&r.Vm)),
 		textSetting(ui.Field{Name: "boot-disk", Label: "File of the boot disk", Hint: "Empty: as in the files.", Advanced: true},
@@ -133,5 +128,5 @@ func importSettings(a ui.Request, r *apipb.VmImportRequest) []vmSetting {
 			storeIn(&r.DiscardState)),
 		booleanSetting(ui.Tick(ui.Field{Name: "skip-manifest", Label: "Do not compare the files with their manifest", Advanced: true}, false),
 			storeIn(&r.SkipManifest)),
-	}
+	})
 }

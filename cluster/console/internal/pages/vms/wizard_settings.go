@@ -3,23 +3,30 @@ package vms
 import (
 	"cmp"
 	"slices"
-	"strconv"
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/vmsetting"
 	"quorate/resources/vm"
 )
 
-// setting completes a form for `clusterctl vm set`.
-func (f vmForm) setting(settings func(a ui.Request, m *vmDetails, set *apipb.VmSet) []vmSetting) ui.Wizard {
+// setting completes a form for `clusterctl vm set` with the rows of the table that name it. actions may be nil, or returns further fields.
+func (f vmForm) setting(form vmsetting.Form, actions func(set *apipb.VmSet) []vmSetting) ui.Wizard {
 	return f.editing(func(a ui.Request, _ ui.Input, m *vmDetails) (vmEdit, error) {
 		set := &apipb.VmSet{Hardware: &apipb.VmSetHardware{}}
-		return vmEdit{
-			settings(a, m, set),
-			ui.Clusterctl("vm set", m.Name),
-			changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_Set{Set: set}}),
-		}, m.Unreadable
+		edit := vmEdit{
+			command: ui.Clusterctl("vm set", m.Name),
+			run:     changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_Set{Set: set}}),
+		}
+		values := vmsetting.Of(m.Config)
+		for _, row := range rowsOfForm(form) {
+			edit.settings = append(edit.settings, rowSetting(a.Page, row, shownValue(row, values[row.Key]), set, nil))
+		}
+		if actions != nil {
+			edit.settings = append(edit.settings, actions(set)...)
+		}
+		return edit, m.Unreadable
 	})
 }
 
@@ -34,81 +41,27 @@ func intoNumber[T int32 | uint32](optional **T) func(int64) {
 // storeIn returns a function that sets a field of a request.
 func storeIn[T any](to *T) func(T) { return func(value T) { *to = value } }
 
-var cpuModelOptions = ui.NameOptions([]string{"cluster", "host", "x86-64-v2", "x86-64-v3"})
-
 var setVMSize = vmForm{
 	title: "Memory and CPUs",
 	intro: "A running VM gets more memory and CPUs at once, up to the maximums that it was started with. " +
 		"Other changes apply at its next start.",
-}.setting(func(_ ui.Request, m *vmDetails, set *apipb.VmSet) []vmSetting {
-	c := m.Config
-	return []vmSetting{
-		memorySetting(ui.Field{Name: "memory", Label: "Memory", Value: sizeOrEmpty(c.MemoryMiB << 20), Must: true}, into(&set.MemoryMib)),
-		numberSetting(ui.Field{Name: "cpus", Label: "CPUs", Value: strconv.Itoa(c.CPUs), Must: true}, "0", intoNumber(&set.Cpus)),
-		memorySetting(ui.Field{
-			Name: "max-memory", Label: "Maximum memory", Hint: "Empty: none can be added while the VM runs.",
-			Value: sizeOrEmpty(c.MaxMemoryMiB << 20),
-		}, into(&set.MaxMemoryMib)),
-		numberSetting(ui.Field{
-			Name: "max-cpus", Label: "Maximum CPUs", Hint: "Empty: none can be added while the VM runs.", Value: numberOrEmpty(int64(c.MaxCPUs)),
-		}, "none", intoNumber(&set.MaxCpus)),
-		numberSetting(ui.Field{Name: "sockets", Label: "Sockets", Value: strconv.Itoa(max(1, c.Sockets)), Advanced: true}, "0",
-			intoNumber(&set.Sockets)),
-		textSetting(ui.Field{Name: "cpu-model", Label: "CPU model", Value: c.CPUModel, Options: cpuModelOptions, Must: true, Advanced: true},
-			into(&set.CpuModel)),
-	}
-})
+}.setting(vmsetting.SizeForm, nil)
 
 var setVMNotes = vmForm{
 	title: "Description and tags", intro: "Tags select VMs for searches, backup schedules and the rights of users.",
-}.setting(func(_ ui.Request, m *vmDetails, set *apipb.VmSet) []vmSetting {
-	return []vmSetting{
-		textSetting(ui.Field{Name: "description", Label: "Description", Kind: "lines", Value: m.Config.Description}, into(&set.Description)),
-		tagsSetting(ui.Field{Hint: "Separate them with commas."}, m.Config.Tags, func(all []string) { set.Tags = &apipb.VmTags{All: all} }),
-	}
-})
+}.setting(vmsetting.NotesForm, nil)
 
 var setVMBoot = vmForm{
 	title: "Start and stop", intro: "The boot device applies from the next start, and the other settings at once.",
-}.setting(func(a ui.Request, m *vmDetails, set *apipb.VmSet) []vmSetting {
-	c := m.Config
-	return []vmSetting{
-		textSetting(ui.Choose(ui.Field{Name: "boot", Label: "Boot from", Value: c.Boot}, bootOptions(a.Page)...), into(&set.Boot)),
-		textSetting(ui.Choose(ui.Field{Name: "on-shutdown", Label: "When the guest shuts down", Value: c.OnShutdown}, shutdownOptions(a.Page)...),
-			into(&set.OnShutdown)),
-		durationSetting(ui.Field{
-			Name: "stop-timeout", Label: "Shutdown timeout", Hint: "After this time the power is cut.",
-			Value: ui.DurationOrEmpty(c.StopTime().Milliseconds()),
-		}, into(&set.StopTimeoutMs)),
-		textSetting(ui.Choose(ui.Field{
-			Name: "freeze", Label: "Freeze for backups", Hint: "The guest agent freezes the file systems for backups and replicas.", Value: c.Freeze,
-		}, freezeOptions(a.Page)...), into(&set.Hardware.Freeze)),
-		durationSetting(ui.Field{
-			Name: "freeze-every", Label: "Freeze for a replica every", Hint: "Empty: one hour.", Advanced: true,
-			Value: ui.DurationOrEmpty(c.FreezeEvery.Milliseconds()),
-		}, into(&set.Hardware.FreezeEveryMs)),
-	}
-})
+}.setting(vmsetting.BootForm, nil)
 
 var setVMFirmware = vmForm{
 	title: "Firmware",
 	intro: "The firmware, Secure Boot, its certificates and the TPM can be changed only while the VM is off. " +
 		"The rest applies at its next start.",
-}.setting(func(a ui.Request, m *vmDetails, set *apipb.VmSet) []vmSetting {
-	c, h := m.Config, set.Hardware
+}.setting(vmsetting.FirmwareForm, func(set *apipb.VmSet) []vmSetting {
+	h := set.Hardware
 	return []vmSetting{
-		textSetting(ui.Choose(ui.Field{
-			Name: "firmware", Label: "Firmware", Hint: "A guest boots only with the firmware for which it was installed.", Value: c.Firmware,
-		}, firmwareOptions...), into(&h.Firmware)),
-		booleanSetting(ui.Choose(ui.Field{Name: "secure-boot", Label: "Secure Boot", Value: strconv.FormatBool(c.SecureBoot)},
-			booleanOptions(a.Page)...),
-			into(&h.SecureBoot)),
-		booleanSetting(ui.Choose(ui.Field{Name: "tpm", Label: "TPM", Value: strconv.FormatBool(c.TPM)}, booleanOptions(a.Page)...), into(&h.Tpm)),
-		textSetting(ui.Choose(ui.Field{Name: "clock", Label: "Hardware clock", Value: c.Clock}, clockOptions(a.Page)...), into(&h.Clock)),
-		textSetting(ui.Field{
-			Name: "machine-type", Label: "Machine type", Value: c.MachineType, Options: ui.NameOptions([]string{"latest"}), Must: true,
-		},
-			into(&h.MachineType)),
 		booleanSetting(ui.Tick(ui.Field{Name: "upgrade-devices", Label: "Add the devices that new VMs get"}, false), storeIn(&h.UpgradeDevices)),
 		booleanSetting(ui.Tick(ui.Field{Name: "update-certificates", Label: "Add the Secure Boot certificates that new VMs get"}, false),
 			storeIn(&h.UpdateCertificates)),
