@@ -24,7 +24,7 @@ var (
 	called     = regexp.MustCompile(`(?m)\b(clusterctl|clusterlab) (?:--cluster \S+ )?([^\n&|;#]*)`)
 	plainWord  = regexp.MustCompile(`^[a-z][a-z-]*$`)
 	helpFlag   = regexp.MustCompile(`(?m)^ +(?:-\w, )?--([a-z][a-z-]+)`)
-	helpFamily = regexp.MustCompile(`(?ms)^Available Commands:\n(.*?)\n\n`)
+	helpFamily = regexp.MustCompile(`(?m)^[A-Z].*:\n((?:  [a-z][a-z-]* +[A-Z].*\n)+)`)
 	helpName   = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*) `)
 )
 

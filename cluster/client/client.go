@@ -40,6 +40,7 @@ type Client struct {
 	Enrolment apipbconnect.EnrolmentServiceClient
 	Accounts  apipbconnect.AccountServiceClient
 	Quotas    apipbconnect.QuotaServiceClient
+	Uploads   apipbconnect.UploadServiceClient
 
 	transports []*http.Transport
 }
@@ -94,6 +95,7 @@ func newClient(rt http.RoundTripper, url string, transports ...*http.Transport) 
 		Enrolment: apipbconnect.NewEnrolmentServiceClient(h, url),
 		Accounts:  apipbconnect.NewAccountServiceClient(h, url),
 		Quotas:    apipbconnect.NewQuotaServiceClient(h, url),
+		Uploads:   apipbconnect.NewUploadServiceClient(h, url),
 
 		transports: transports,
 	}

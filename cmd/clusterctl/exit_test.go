@@ -120,7 +120,7 @@ func TestVLANThatAnOlderNodeIgnoredIsAnError(t *testing.T) {
 func TestNounsAloneShowHelp(t *testing.T) {
 	f := newFake(t)
 	for _, noun := range []string{"vm", "csv", "disk", "quorum", "san", "node"} {
-		if r := f.run(t, noun); r.status != 0 || !strings.Contains(r.out, "Available Commands:") {
+		if r := f.run(t, noun); r.status != 0 || !strings.Contains(r.out, noun+" [command] --help") {
 			t.Errorf("clusterctl %s = %+v, want status 0 and the list of commands", noun, r)
 		}
 	}

@@ -68,7 +68,13 @@ func newFake(t *testing.T) *fake {
 	mux.Handle(apipbconnect.NewNodeServiceHandler(f, opt))
 	mux.Handle(apipbconnect.NewAccountServiceHandler(fakeAccounts{}, opt))
 	mux.Handle(apipbconnect.NewQuotaServiceHandler(fakeQuotas{}, opt))
-	l, err := net.Listen("unix", f.socket)
+	serveOnSocket(t, f.socket, mux)
+	return f
+}
+
+func serveOnSocket(t *testing.T, socket string, mux *http.ServeMux) {
+	t.Helper()
+	l, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +85,6 @@ func newFake(t *testing.T) *fake {
 	var served sync.WaitGroup
 	served.Go(func() { _ = s.Serve(l) })
 	t.Cleanup(func() { s.Close(); served.Wait() })
-	return f
 }
 
 // result is the outcome of a clusterctl run.

@@ -27,7 +27,7 @@ shared volume, so that every node can access them. Use their names, without a pa
 		`  clusterctl media add ~/Downloads/debian-12.iso
   clusterctl media list
   clusterctl vm create web1 --disk-size 20GiB --iso debian-12.iso`,
-		&cmdMediaAdd{app: n.app}, &cmdMediaList{n.app}, &cmdMediaRemove{app: n.app})
+		&cmdMediaAdd{app: n.app}, &cmdMediaList{n.app}, &cmdMediaRemove{app: n.app}, &cmdMediaDiscard{app: n.app})
 }
 
 type cmdMediaList struct{ app *app }

@@ -36,7 +36,11 @@ func (c *cmdMediaAdd) command() *cobra.Command {
 		Use: "add FILE", Short: "Upload an ISO image or disk image from this computer", Args: cobra.ExactArgs(1),
 		Long: `Uploads a file from this computer to the cluster (see --cluster), where VMs can use it by name.
 FILE can be a drive such as /dev/sr0; - reads standard input. The image appears when the upload is
-complete. An interrupted upload leaves nothing behind.
+complete. Ctrl-C ends the upload and leaves nothing behind.
+
+After a broken connection, the upload of a file continues where it was. If the cluster does not
+respond for two minutes, run the same command within a day to continue. The upload of a pipe, and
+one to a cluster of an earlier version, cannot continue.
 
 The image is stored on the only shared volume, or on the one that --volume names. If the node's
 configuration sets a media directory, it is stored there.`,
@@ -59,36 +63,64 @@ func (c *cmdMediaAdd) run(ctx context.Context, cl *client.Client, args []string)
 	if err != nil {
 		return err
 	}
-	c.start.Size = size
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stream := cl.Cluster.MediaAdd(ctx)
-	sent := make(chan error, 1)
-	// This goroutine may block for ever in a read from a pipe. The process exits before that matters.
-	go func() { sent <- c.send(stream, from) }()
 	defer from.Close()
-	select {
-	case err = <-sent:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
-	switch {
-	case err != nil && errors.Is(ctx.Err(), context.Canceled): // send may have returned its own error first
+	c.start.Size = size
+	m, err := c.upload(ctx, cl, from)
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
 		return &statusError{client.ExitFailed, "interrupted: nothing was added"}
-	case err != nil:
+	} else if err != nil {
 		return err
 	}
-	res, err := stream.CloseAndReceive()
-	if err != nil {
-		return err
-	}
-	m := res.Msg.Medium
 	if c.app.asJSON() {
 		return c.app.printJSON(message(m))
 	}
 	c.app.printf("Added %s (%s, %s) as %s.\n%s\n", clean(m.GetName()), formatSize(m.GetSize()), m.GetKind(), clean(m.GetPath()),
 		mediaUse(m, args[0]))
 	return nil
+}
+
+// upload uses a resumable upload if the source can be read again and the cluster has that service.
+func (c *cmdMediaAdd) upload(ctx context.Context, cl *client.Client, from io.Reader) (*apipb.MediumInfo, error) {
+	file, seekable := from.(io.ReaderAt)
+	if !seekable || c.start.Size == 0 {
+		return c.stream(ctx, cl, from)
+	}
+	u := resumableUpload{app: c.app, client: cl, file: file, start: &c.start, progress: c.newProgress()}
+	switch err := u.begin(ctx); {
+	case connect.CodeOf(err) == connect.CodeUnimplemented:
+		return c.stream(ctx, cl, from)
+	case err != nil:
+		return nil, err
+	}
+	defer u.progress.line.clear()
+	return u.run(ctx)
+}
+
+// stream uploads an image in one call.
+func (c *cmdMediaAdd) stream(ctx context.Context, cl *client.Client, from io.Reader) (*apipb.MediumInfo, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream := cl.Cluster.MediaAdd(ctx)
+	sent := make(chan error, 1)
+	// This goroutine may block for ever in a read from a pipe. The process exits before that matters.
+	go func() { sent <- c.send(stream, from) }()
+	select {
+	case err := <-sent:
+		if err != nil {
+			return nil, err
+		}
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	res, err := stream.CloseAndReceive()
+	if err != nil {
+		return nil, err
+	}
+	return res.Msg.Medium, nil
+}
+
+func (c *cmdMediaAdd) newProgress() *progress {
+	return &progress{line: c.app.live(c.app.err), now: c.app.now, name: c.start.Name, size: c.start.Size, began: c.app.now()}
 }
 
 // mediaUse returns a hint on how to use an uploaded file of this type.
@@ -153,7 +185,7 @@ func (c *cmdMediaAdd) send(stream *mediaStream, from io.Reader) error {
 	if refused, err := sendPiece(stream, &apipb.MediaAddRequest{Start: &c.start}); refused || err != nil {
 		return err
 	}
-	p := progress{line: c.app.live(c.app.err), now: c.app.now, name: c.start.Name, size: c.start.Size, began: c.app.now()}
+	p := c.newProgress()
 	defer p.line.clear()
 	sum, buf, total := sha256.New(), make([]byte, mediaPiece), int64(0)
 	for {
@@ -194,6 +226,13 @@ type progress struct {
 	name         string
 	size         int64 // 0: unknown
 	began, shown time.Time
+	skipped      int64 // what the cluster already had at the time began
+}
+
+// restartAt measures the rate from now on, without what the cluster already has.
+func (p *progress) restartAt(offset int64) {
+	p.began = p.now()
+	p.skipped = offset
 }
 
 func (p *progress) update(sent int64) {
@@ -202,15 +241,15 @@ func (p *progress) update(sent int64) {
 		return
 	}
 	p.shown = now
-	p.line.update("", progressText(p.name, sent, p.size, now.Sub(p.began)))
+	p.line.update("", progressText(p.name, p.skipped, sent, p.size, now.Sub(p.began)))
 }
 
-func progressText(name string, sent, size int64, took time.Duration) string {
+func progressText(name string, skipped, sent, size int64, took time.Duration) string {
 	text := fmt.Sprintf("%s: %s", name, formatSize(sent))
 	if size > 0 {
 		text += fmt.Sprintf(" of %s, %d%%", formatSize(size), sent*100/size)
 	}
-	rate := float64(sent) / max(took.Seconds(), 0.001)
+	rate := float64(sent-skipped) / max(took.Seconds(), 0.001)
 	text += fmt.Sprintf(", %s/s", formatSize(int64(rate)))
 	if size > 0 && took > time.Second {
 		text += fmt.Sprintf(", %v left", time.Duration(float64(size-sent)/rate*float64(time.Second)).Round(time.Second))

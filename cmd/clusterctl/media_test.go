@@ -135,9 +135,9 @@ func TestUploadIsInterrupted(t *testing.T) {
 
 func TestProgressOfAnUpload(t *testing.T) {
 	for want, got := range map[string]string{
-		"a.iso: 512 MiB of 2 GiB, 25%, 128 MiB/s, 12s left": progressText("a.iso", 512<<20, 2<<30, 4*time.Second),
-		"a.iso: 512 MiB, 128 MiB/s":                         progressText("a.iso", 512<<20, 0, 4*time.Second),
-		"a.iso: 1 MiB of 2 GiB, 0%, 1000 MiB/s":             progressText("a.iso", 1<<20, 2<<30, 0),
+		"a.iso: 512 MiB of 2 GiB, 25%, 128 MiB/s, 12s left": progressText("a.iso", 0, 512<<20, 2<<30, 4*time.Second),
+		"a.iso: 512 MiB, 128 MiB/s":                         progressText("a.iso", 0, 512<<20, 0, 4*time.Second),
+		"a.iso: 1 MiB of 2 GiB, 0%, 1000 MiB/s":             progressText("a.iso", 0, 1<<20, 2<<30, 0),
 	} {
 		if got != want {
 			t.Errorf("%q, want %q", got, want)

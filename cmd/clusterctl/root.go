@@ -1,9 +1,6 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"quorate/cluster/client"
@@ -17,7 +14,7 @@ func init() { cobra.EnableCaseInsensitive = true }
 type maker interface{ command() *cobra.Command }
 
 // commands holds the constructors of the top-level commands. Each command registers itself in its own file,
-// so adding one needs no change elsewhere.
+// and has a place in helpGroups.
 var commands []func(*app) maker
 
 // root is the root command with all others below it.
@@ -57,6 +54,9 @@ state, 5 no quorum, 6 validation found errors, 7 timeout.`,
 	readFlags(cmd)
 	decimalflag.Apply(cmd)
 	explainArgErrors(cmd)
+	groupCommands(cmd)
+	addAliases(cmd)
+	nameCommandsInHelp(cmd)
 	cmd.SetFlagErrorFunc(unknownFlag)
 	cmd.SetGlobalNormalizationFunc(flagName)
 	return cmd
@@ -66,16 +66,7 @@ state, 5 no quorum, 6 validation found errors, 7 timeout.`,
 func noun(use, short, long, example string, verbs ...maker) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: use, Short: short, Long: long, Example: example,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return nil
-			}
-			text := fmt.Sprintf("%q is not a command of %q", args[0], cmd.CommandPath())
-			if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-				text += fmt.Sprintf("; did you mean %q?", near[0])
-			}
-			return errors.New(text)
-		},
+		Args: refuseUnknownCommand, Annotations: map[string]string{onlySubcommands: "yes"},
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	for _, v := range verbs {

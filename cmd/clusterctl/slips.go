@@ -79,6 +79,9 @@ func requiredArgs(cmd *cobra.Command) (out []string) {
 
 // unknownFlag adds a suggestion to the error for an unknown flag.
 func unknownFlag(cmd *cobra.Command, err error) error {
+	if err := unknownCommand(cmd); err != nil {
+		return err
+	}
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) || unknown.GetSpecifiedShortnames() != "" {
 		return err

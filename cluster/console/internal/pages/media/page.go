@@ -108,7 +108,8 @@ var discardUpload = ui.Wizard{
 		}
 		u := all[i]
 		return ui.Plan{
-			Title: a.T("Discard the upload of %s?", u.Name), Command: ui.Command{"#", a.T("There is no command for this.")},
+			Title:   a.T("Discard the upload of %s?", u.Name),
+			Command: ui.Clusterctl("media discard", u.Name).With("--volume", u.Volume).With("--user", u.By),
 			Facts: []ui.Fact{
 				{Name: a.T("User"), Text: u.By},
 				{Name: a.T("Size"), Text: a.T("%s of %s are uploaded.", quantity.Text(u.Received), quantity.Text(u.Size))},
