@@ -43,6 +43,8 @@ type Clone struct {
 	Tags []string
 	// CheckFiles is Host.CheckFiles. If it is nil, the clone may name every file that the source's settings name.
 	CheckFiles func(folder string, s Settings) error
+	// Finish, if not nil, is called with the complete directory before that gets its name. After an error no VM is created.
+	Finish func(folder string, s Settings) error
 }
 
 // Seeded reports whether the VM has a cloud-init ISO image that Create generated.
@@ -87,7 +89,11 @@ func (c Clone) Make(ctx context.Context) (Settings, error) {
 	defer end() //nolint:errcheck // nothing was written
 	home.to = tmp
 	annexes := newAnnexes{}
-	if err = c.fill(ctx, home, annexes, old, s, text); err == nil {
+	err = c.fill(ctx, home, annexes, old, s, text)
+	if err == nil && c.Finish != nil {
+		err = c.Finish(tmp, s)
+	}
+	if err == nil {
 		err = annexes.publish()
 	}
 	if err == nil {

@@ -52,6 +52,8 @@ type Spec struct {
 	Seed func(path string, s Settings) error
 	// Copied is called with the progress of copying the image, in bytes. It may be nil.
 	Copied func(done, total int64)
+	// Finish, if not nil, is called with the complete directory before that gets its name. After an error no VM is created.
+	Finish func(folder string, s Settings) error
 }
 
 // seedFile is the name of the cloud-init ISO image in the VM's directory.
@@ -147,6 +149,7 @@ func Create(ctx context.Context, volumeRoot string, spec Spec) (Settings, error)
 		return Settings{}, err
 	}
 	d.seed = spec.Seed
+	d.finish = spec.Finish
 	if spec.ISO != "" {
 		if _, err := os.Stat(spec.ISO); err != nil {
 			return Settings{}, fmt.Errorf("the installation ISO image: %w", err)
@@ -174,11 +177,19 @@ func Create(ctx context.Context, volumeRoot string, spec Spec) (Settings, error)
 // Import is like Create for an imported VM, with the given settings and one image per disk. A disk whose
 // image has no File is empty, and has the Size in the settings.
 func Import(ctx context.Context, volumeRoot string, s Settings, images []Image, copied func(done, total int64)) (Settings, error) {
+	return ImportThen(ctx, volumeRoot, s, images, copied, nil)
+}
+
+// ImportThen is Import with a function like Spec.Finish.
+func ImportThen(ctx context.Context, volumeRoot string, s Settings, images []Image, copied func(done, total int64),
+	finish func(folder string, s Settings) error,
+) (Settings, error) {
 	s.Disks = slices.Clone(s.Disks)
 	d, err := s.withMACs().drafted(copied)
 	if err != nil {
 		return Settings{}, err
 	}
+	d.finish = finish
 	if err := checkNameUnused(volumeRoot, s.Name); err != nil {
 		return Settings{}, err
 	}
