@@ -149,6 +149,9 @@ func addBackups(s *pb.State, g *pb.Group, add func(activity)) {
 // claimsOn returns the claims on a name, oldest first. A name that a clone or a rename reserves is claimed as by a creation.
 func claimsOn(s *pb.State, name string) (out []activity) {
 	for _, t := range s.Claims {
+		if isAside(t.Operation) {
+			continue
+		}
 		a := activity{op: t.Operation, machine: t.Machine, detail: t.Detail, queued: t.Waiting, node: nodeNamed(s, t.Node), task: t}
 		if resources.SameLabel(t.Machine, name) {
 			out = append(out, a)
@@ -198,7 +201,7 @@ func (d *Database) admitUnless(c *pb.Command, name string, op pb.Operation, refu
 	if res := refuseInShutdown(d.s, name, op); res != nil {
 		return res
 	}
-	if own != nil && !own.Waiting && (own.Machine == name || own.NewName == name) {
+	if own != nil && !own.Waiting && !isAside(own.Operation) && (own.Machine == name || own.NewName == name) {
 		return nil // the claim has already excluded all conflicting operations
 	}
 	a, is := findConflict(d.s, name, op, c.GetClaim(), refuses)
@@ -263,7 +266,7 @@ func (a activity) title() string {
 	if a.task != nil {
 		op = a.task.Operation
 	}
-	return strings.TrimSpace(fmt.Sprintf("the %s of %s %s", operations[op].noun, a.machine, a.detail))
+	return fmt.Sprintf("the %s of %s", operations[op].noun, strings.TrimSpace(a.machine+" "+a.detail))
 }
 
 // describe returns a text that names the activity, who started it, its progress, and how to cancel it.

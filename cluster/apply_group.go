@@ -54,6 +54,10 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	d.event(c, Info, "group-added", g.Name, "%s is highly available, owned by %s", g.Name, d.nodeName(g.Owner))
 	d.s.Events[len(d.s.Events)-1].Uuid = k.Uuid
 	d.addToSchedules(c, g, k.Uuid)
+	if k.Checkpoints != nil {
+		// The VM is added even if its list is damaged, which its start reports.
+		d.checkpointsAdopt(c, &pb.CheckpointsAdopt{Group: g.Name, Checkpoints: k.Checkpoints})
+	}
 	return ok()
 }
 

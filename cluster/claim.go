@@ -59,11 +59,27 @@ func refuseLostClaim(s *pb.State, id uint64) *pb.Result {
 func (d *Database) taskBegin(c *pb.Command, k *pb.TaskBegin) *pb.Result {
 	op, known := operations[k.Operation]
 	switch n := d.s.Nodes[k.Node]; {
-	case !known || op.kind == byOwner || k.Machine == "":
+	case !known || op.kind == byOwner || k.Machine == "" && op.kind != byHandlerAside:
 		return refuse(pb.Code_CODE_INVALID, "the operation %v on %q cannot be claimed", k.Operation, k.Machine)
 	case !d.up(k.Node) || n.Epoch != k.NodeEpoch:
 		return refuse(pb.Code_CODE_REFUSED, "%s is not up: ask another node", d.nodeName(k.Node))
 	}
+	if op.kind != byHandlerAside {
+		if res := d.refuseClaim(c, k); res != nil {
+			return res
+		}
+	}
+	d.s.NextTask++
+	d.s.Claims = append(d.s.Claims, &pb.Task{
+		Id: d.s.NextTask, Operation: k.Operation, Machine: k.Machine, NewName: k.NewName, Detail: k.Detail, By: c.AskedBy, BegunMs: c.AtMs,
+		Node: k.Node, NodeEpoch: k.NodeEpoch, Ref: k.Token, Waiting: op.kind != byHandlerAside,
+	})
+	return &pb.Result{Number: d.s.NextTask}
+}
+
+// refuseClaim returns why an operation cannot have its VM, or nil.
+func (d *Database) refuseClaim(c *pb.Command, k *pb.TaskBegin) *pb.Result {
+	op := operations[k.Operation]
 	made := k.NewName
 	if op.createsVM {
 		made = k.Machine
@@ -83,12 +99,7 @@ func (d *Database) taskBegin(c *pb.Command, k *pb.TaskBegin) *pb.Result {
 	if g.GetType() == TypeVM && op.kind == byHandlerWhileOff && !isStopped(g) {
 		return refuse(pb.Code_CODE_REFUSED, "%s is not off: stop it first with `clusterctl vm stop %s`", g.Name, shell.Quote(g.Name))
 	}
-	d.s.NextTask++
-	d.s.Claims = append(d.s.Claims, &pb.Task{
-		Id: d.s.NextTask, Operation: k.Operation, Machine: k.Machine, NewName: k.NewName, Detail: k.Detail, By: c.AskedBy, BegunMs: c.AtMs,
-		Node: k.Node, NodeEpoch: k.NodeEpoch, Ref: k.Token, Waiting: true,
-	})
-	return &pb.Result{Number: d.s.NextTask}
+	return nil
 }
 
 func (d *Database) taskCommit(c *pb.Command, k *pb.TaskCommit) *pb.Result {

@@ -16,6 +16,9 @@ import (
 // FillFormat is the format from which a VM can run before its disks are copied.
 const FillFormat = 16
 
+// AddWithCheckpointsFormat is the format from which the command that adds a VM also adopts its checkpoints, and so its fill.
+const AddWithCheckpointsFormat = 17
+
 // stillCopied is the reason why something waits for a fill.
 const stillCopied = "its disks are still being copied"
 

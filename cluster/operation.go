@@ -31,6 +31,8 @@ const (
 	opResume          = pb.Operation_OPERATION_RESUME
 	opFill            = pb.Operation_OPERATION_DISK_COPY
 	opAttach          = pb.Operation_OPERATION_ATTACH
+	opVerify          = pb.Operation_OPERATION_VERIFY
+	opUpload          = pb.Operation_OPERATION_UPLOAD
 )
 
 // Overlap says how a new operation on a VM is handled while another operation is in progress.
@@ -91,6 +93,9 @@ const (
 	byHandler
 	// byHandlerWhileOff is byHandler for a VM that must be off, if it exists.
 	byHandlerWhileOff
+	// byHandlerAside is byHandler for an operation that touches no VM. Its claim only makes it a task: it has no overlaps, and
+	// runs beside all others.
+	byHandlerAside
 )
 
 // operationSet has one bit for each operation.
@@ -128,7 +133,14 @@ type phase struct {
 }
 
 // OverlapOf returns what happens to the operation next while the operation running is in progress on the same VM.
-func OverlapOf(running, next pb.Operation) Overlap { return operations[running].overlaps.of(next) }
+func OverlapOf(running, next pb.Operation) Overlap {
+	if isAside(running) || isAside(next) {
+		return Beside
+	}
+	return operations[running].overlaps.of(next)
+}
+
+func isAside(op pb.Operation) bool { return operations[op].kind == byHandlerAside }
 
 // OperationName returns the name of an operation for users and scripts, such as "storage-move".
 func OperationName(op pb.Operation) string { return operations[op].name }

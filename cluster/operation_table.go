@@ -287,4 +287,12 @@ var operations = map[pb.Operation]operation{
 			interrupt: relocationOps | layerOps,
 		},
 	},
+	opVerify: {
+		name: "verify", noun: "verification", participle: "verified",
+		kind: byHandlerAside, byOperator: true,
+	},
+	opUpload: {
+		name: "upload", noun: "upload", participle: "uploaded",
+		kind: byHandlerAside,
+	},
 }

@@ -14,11 +14,38 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
+// allOperations returns the operations on a VM.
 func allOperations() (all []pb.Operation) {
 	for number := range len(pb.Operation_name) - 1 {
-		all = append(all, pb.Operation(number+1))
+		if op := pb.Operation(number + 1); !isAside(op) {
+			all = append(all, op)
+		}
 	}
 	return all
+}
+
+func TestTasksAsideNeitherWaitNorBlock(t *testing.T) {
+	for _, aside := range []pb.Operation{opVerify, opUpload} {
+		for _, op := range allOperations() {
+			d, _ := during(t, op, players[op].running)
+			d.must(claimOf(aside, "sql"))
+			task := d.taskOf(aside)
+			if why := TaskWaits(d.s, task); task.Waiting || why != "" {
+				t.Errorf("%v waits during %v, because %q", aside, op, why)
+			}
+			d.must(cancelTask(task.Id, true))
+			if task.Outcome != taskCancelled {
+				t.Errorf("%v is %v after it was cancelled", aside, task)
+			}
+		}
+		d := withTarget(t)
+		d.must(claimOf(aside, "sql"))
+		for _, op := range allOperations() {
+			if why := WaitsFor(d.s, "sql", op, 0); why != "" {
+				t.Errorf("%v is held up, because %s", op, why)
+			}
+		}
+	}
 }
 
 func TestEveryOperationHasItsRow(t *testing.T) {

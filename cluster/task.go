@@ -12,6 +12,9 @@ import (
 // TaskFormat is the format from which the database has tasks and claims.
 const TaskFormat = 16
 
+// AsideTaskFormat is the format from which verifications and uploads are tasks.
+const AsideTaskFormat = 17
+
 // maxEndedTasks is the number of tasks that are kept after their end.
 const maxEndedTasks = 500
 

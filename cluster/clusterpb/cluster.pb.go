@@ -27,8 +27,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Operation is a kind of action on a VM that takes time or changes its files. Each operation has a row and a
-// column in the table in cluster/operation.go.
+// Operation is a kind of action that takes time or changes a VM's files. Each operation has a row in
+// cluster/operation_table.go.
 type Operation int32
 
 const (
@@ -60,6 +60,8 @@ const (
 	Operation_OPERATION_RESUME           Operation = 25
 	Operation_OPERATION_DISK_COPY        Operation = 26 // the copy of the disks of a VM that may already run
 	Operation_OPERATION_ATTACH           Operation = 27 // a running VM has disks of a restore point
+	Operation_OPERATION_VERIFY           Operation = 28 // a restore point is read, and perhaps booted
+	Operation_OPERATION_UPLOAD           Operation = 29 // an image arrives for the library; its task has no machine
 )
 
 // Enum value maps for Operation.
@@ -93,6 +95,8 @@ var (
 		25: "OPERATION_RESUME",
 		26: "OPERATION_DISK_COPY",
 		27: "OPERATION_ATTACH",
+		28: "OPERATION_VERIFY",
+		29: "OPERATION_UPLOAD",
 	}
 	Operation_value = map[string]int32{
 		"OPERATION_UNSPECIFIED":      0,
@@ -123,6 +127,8 @@ var (
 		"OPERATION_RESUME":           25,
 		"OPERATION_DISK_COPY":        26,
 		"OPERATION_ATTACH":           27,
+		"OPERATION_VERIFY":           28,
+		"OPERATION_UPLOAD":           29,
 	}
 )
 
@@ -20680,7 +20686,8 @@ func (x *VolumeGrown) GetLun() int64 {
 type GroupAdd struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         *Group                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	Uuid          string                 `protobuf:"bytes,1480,opt,name=uuid,proto3" json:"uuid,omitempty"` // the VM's UUID, for the event
+	Uuid          string                 `protobuf:"bytes,1480,opt,name=uuid,proto3" json:"uuid,omitempty"`               // the VM's UUID, for the event
+	Checkpoints   *Checkpoints           `protobuf:"bytes,1790,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"` // those in the VM's directory, adopted as by CheckpointsAdopt
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -20727,6 +20734,13 @@ func (x *GroupAdd) GetUuid() string {
 		return x.Uuid
 	}
 	return ""
+}
+
+func (x *GroupAdd) GetCheckpoints() *Checkpoints {
+	if x != nil {
+		return x.Checkpoints
+	}
+	return nil
 }
 
 // GroupPolicySet sets the fields of a group's policy that are listed in fields.
@@ -28018,10 +28032,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x03R\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\x03R\x02to\x12\x10\n" +
-	"\x03lun\x18\x04 \x01(\x03R\x03lun\"V\n" +
+	"\x03lun\x18\x04 \x01(\x03R\x03lun\"\xa0\x01\n" +
 	"\bGroupAdd\x12/\n" +
 	"\x05group\x18\x01 \x01(\v2\x19.quorate.cluster.v1.GroupR\x05group\x12\x19\n" +
-	"\x04uuid\x18\xc8\v \x01(\tB\x04\x88\xb5\x18\x10R\x04uuid\"u\n" +
+	"\x04uuid\x18\xc8\v \x01(\tB\x04\x88\xb5\x18\x10R\x04uuid\x12H\n" +
+	"\vcheckpoints\x18\xfe\r \x01(\v2\x1f.quorate.cluster.v1.CheckpointsB\x04\x88\xb5\x18\x11R\vcheckpoints\"u\n" +
 	"\x0eGroupPolicySet\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x06policy\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.GroupPolicyR\x06policy\x12\x16\n" +
@@ -28428,7 +28443,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"GroupFiles\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04lost\x18\x03 \x03(\tR\x04lost*\xa9\x05\n" +
+	"\x04lost\x18\x03 \x03(\tR\x04lost*\xe1\x05\n" +
 	"\tOperation\x12\x19\n" +
 	"\x15OPERATION_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fOPERATION_START\x10\x01\x12\x12\n" +
@@ -28458,7 +28473,9 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x0fOPERATION_PAUSE\x10\x18\x12\x14\n" +
 	"\x10OPERATION_RESUME\x10\x19\x12\x17\n" +
 	"\x13OPERATION_DISK_COPY\x10\x1a\x12\x14\n" +
-	"\x10OPERATION_ATTACH\x10\x1b*p\n" +
+	"\x10OPERATION_ATTACH\x10\x1b\x12\x1a\n" +
+	"\x10OPERATION_VERIFY\x10\x1c\x1a\x04\x88\xb5\x18\x11\x12\x1a\n" +
+	"\x10OPERATION_UPLOAD\x10\x1d\x1a\x04\x88\xb5\x18\x11*p\n" +
 	"\vTaskOutcome\x12\x15\n" +
 	"\x11TASK_OUTCOME_NONE\x10\x00\x12\x15\n" +
 	"\x11TASK_OUTCOME_DONE\x10\x01\x12\x17\n" +
@@ -29373,74 +29390,75 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	117, // 390: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
 	115, // 391: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
 	120, // 392: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	129, // 393: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	124, // 394: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	122, // 395: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	17,  // 396: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	130, // 397: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	86,  // 398: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	83,  // 399: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	81,  // 400: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 401: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 402: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	87,  // 403: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	15,  // 404: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	153, // 405: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	152, // 406: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	149, // 407: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	267, // 408: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	268, // 409: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	147, // 410: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	144, // 411: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	145, // 412: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	272, // 413: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
-	350, // 414: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
-	273, // 415: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
-	351, // 416: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
-	275, // 417: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
-	90,  // 418: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	89,  // 419: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	9,   // 420: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	293, // 421: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	98,  // 422: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	352, // 423: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	298, // 424: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 425: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	313, // 426: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	19,  // 427: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
-	93,  // 428: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	112, // 429: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	114, // 430: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	120, // 431: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	91,  // 432: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	92,  // 433: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	130, // 434: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	30,  // 435: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	45,  // 436: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	48,  // 437: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	34,  // 438: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	36,  // 439: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	28,  // 440: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	58,  // 441: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
-	60,  // 442: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
-	72,  // 443: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
-	44,  // 444: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	38,  // 445: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
-	96,  // 446: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	96,  // 447: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	117, // 448: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	274, // 449: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
-	353, // 450: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	353, // 451: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	353, // 452: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	354, // 453: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	354, // 454: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	355, // 455: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	456, // [456:456] is the sub-list for method output_type
-	456, // [456:456] is the sub-list for method input_type
-	456, // [456:456] is the sub-list for extension type_name
-	450, // [450:456] is the sub-list for extension extendee
-	0,   // [0:450] is the sub-list for field type_name
+	145, // 393: quorate.cluster.v1.GroupAdd.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	129, // 394: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	124, // 395: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	122, // 396: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	17,  // 397: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	130, // 398: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	86,  // 399: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	83,  // 400: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	81,  // 401: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 402: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 403: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	87,  // 404: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	15,  // 405: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	153, // 406: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	152, // 407: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	149, // 408: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	267, // 409: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	268, // 410: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	147, // 411: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	144, // 412: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	145, // 413: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	272, // 414: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
+	350, // 415: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
+	273, // 416: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
+	351, // 417: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
+	275, // 418: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
+	90,  // 419: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	89,  // 420: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	9,   // 421: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	293, // 422: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	98,  // 423: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	352, // 424: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	298, // 425: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 426: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	313, // 427: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	19,  // 428: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
+	93,  // 429: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	112, // 430: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	114, // 431: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	120, // 432: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	91,  // 433: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	92,  // 434: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	130, // 435: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	30,  // 436: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	45,  // 437: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	48,  // 438: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	34,  // 439: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 440: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	28,  // 441: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	58,  // 442: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
+	60,  // 443: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
+	72,  // 444: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
+	44,  // 445: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	38,  // 446: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
+	96,  // 447: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	96,  // 448: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	117, // 449: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	274, // 450: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
+	353, // 451: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	353, // 452: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	353, // 453: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	354, // 454: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	354, // 455: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	355, // 456: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	457, // [457:457] is the sub-list for method output_type
+	457, // [457:457] is the sub-list for method input_type
+	457, // [457:457] is the sub-list for extension type_name
+	451, // [451:457] is the sub-list for extension extendee
+	0,   // [0:451] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }

@@ -9590,16 +9590,16 @@ type TaskInfo struct {
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	// start, stop, save, migration, storage-move, storage-cleanup, checkpoint, revert, merge, backup, replication, restore, clone,
 	// checkpoint-clone, create, import, rename, template, delete, settings-change, disk-change, restart, reset, pause,
-	// resume, disk-copy or attach.
+	// resume, disk-copy, attach, verify or upload.
 	Operation     string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
-	Machine       string `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"`
-	Detail        string `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"` // such as "to Volume2"
-	State         string `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`   // waiting, running, cancelling, done, failed, cancelled
-	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"` // why the task is waiting or has failed
-	By            string `protobuf:"bytes,7,opt,name=by,proto3" json:"by,omitempty"`         // the requesting user; empty: the cluster
-	Node          string `protobuf:"bytes,8,opt,name=node,proto3" json:"node,omitempty"`     // the node that runs the task
-	Done          int64  `protobuf:"varint,9,opt,name=done,proto3" json:"done,omitempty"`    // bytes done so far
-	Total         int64  `protobuf:"varint,10,opt,name=total,proto3" json:"total,omitempty"` // 0: not known
+	Machine       string `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"` // empty for an upload
+	Detail        string `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`   // such as "to Volume2"
+	State         string `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`     // waiting, running, cancelling, done, failed, cancelled
+	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`   // why the task is waiting or has failed
+	By            string `protobuf:"bytes,7,opt,name=by,proto3" json:"by,omitempty"`           // the requesting user; empty: the cluster
+	Node          string `protobuf:"bytes,8,opt,name=node,proto3" json:"node,omitempty"`       // the node that runs the task
+	Done          int64  `protobuf:"varint,9,opt,name=done,proto3" json:"done,omitempty"`      // bytes done so far
+	Total         int64  `protobuf:"varint,10,opt,name=total,proto3" json:"total,omitempty"`   // 0: not known
 	Percent       uint32 `protobuf:"varint,11,opt,name=percent,proto3" json:"percent,omitempty"`
 	BegunMs       int64  `protobuf:"varint,12,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`
 	EndedMs       int64  `protobuf:"varint,13,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"` // 0: the task has not ended

@@ -97,6 +97,24 @@ func (h *Holder) Run(ctx context.Context, begin *pb.TaskBegin, do func(context.C
 		}
 		return do(ctx)
 	}
+	return h.runClaimed(ctx, begin, do)
+}
+
+// RunAside is Run for an operation that touches no VM, such as a verification. In a database without cluster.AsideTaskFormat it
+// only calls do.
+func (h *Holder) RunAside(ctx context.Context, begin *pb.TaskBegin, do func(context.Context) error) error {
+	hasTasks := false
+	h.DB.View(func(s *pb.State) {
+		hasTasks = h.Cluster != nil && cluster.Has(s, cluster.AsideTaskFormat) == nil
+		begin.Node, begin.NodeEpoch = h.Node, s.Nodes[h.Node].GetEpoch()
+	})
+	if !hasTasks {
+		return do(ctx)
+	}
+	return h.runClaimed(ctx, begin, do)
+}
+
+func (h *Holder) runClaimed(ctx context.Context, begin *pb.TaskBegin, do func(context.Context) error) error {
 	c := h.register(begin)
 	var unreported *pb.TaskEnd
 	defer func() { h.unregister(c, unreported) }()
@@ -111,6 +129,12 @@ func (h *Holder) Run(ctx context.Context, begin *pb.TaskBegin, do func(context.C
 		unreported = end
 	}
 	return err
+}
+
+// Cancelled reports whether the task of a context was cancelled by a user, and not lost with its node.
+func (h *Holder) Cancelled(ctx context.Context) (cancelled bool) {
+	h.DB.View(func(s *pb.State) { cancelled = cluster.TaskByID(s, ID(ctx)).GetCancelledBy() != "" })
+	return cancelled
 }
 
 // Refusal returns the refusal that a claim would get from the table at this moment. It claims nothing. A handler that has checks of
