@@ -148,6 +148,7 @@ sim: ## simulate clusters: the fixed seeds, or SEED=n with its event log
 .PHONY: sim-mutants
 sim-mutants: ## inject one bug at a time into the product: the simulator must detect each
 	$(GO) test -tags mutants ./test/sim -run TestMutantsAreCaught -v -timeout 60m
+	$(GO) test -tags mutants ./cluster/api -run TestMutantsAreCaught -v
 
 # The decision logic is pure, and is covered by its own tests and by the simulator's fixed seeds.
 PURE  := ./cluster ./quorum ./migration ./csv ./csv/volume ./resources

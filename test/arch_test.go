@@ -171,6 +171,7 @@ var layers = []string{
 	"cluster/agent", "cluster/answer",
 	"cluster/internal/tagview",
 	"cluster/notifier", "cluster/member", "cluster/internal/signin", "cluster/internal/quota",
+	"cluster/internal/provisioner", "cluster/internal/vmimport",
 	"cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys",
 	"cluster/seed", "cluster/api", "cluster/node",
 }
@@ -316,6 +317,25 @@ func TestMemberHasNoHandlers(t *testing.T) {
 		})
 		if (len(found) > 0) != want {
 			t.Errorf("%s has RPC handlers in %v; they belong in cluster/api, and only there", dir, found)
+		}
+	}
+}
+
+// handlerCall matches a call of a handler on the receiver that has all handlers, with an envelope made for it.
+var handlerCall = regexp.MustCompile(`\bh\.(\w+\.)?[A-Z]\w*\(\w+,\s+connect\.NewRequest\(.*`)
+
+// A handler that calls another one bypasses the interceptors, and hides that the two share an operation.
+func TestNoHandlerCallsAnother(t *testing.T) {
+	for _, dir := range []string{"api", "protect", "site"} {
+		files, _ := filepath.Glob("../cluster/" + dir + "/*.go")
+		for _, file := range files {
+			source, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if call := handlerCall.Find(source); call != nil && !strings.HasSuffix(file, "_test.go") {
+				t.Errorf("%s has %s; move what the two handlers share into a function", file, call)
+			}
 		}
 	}
 }

@@ -14,7 +14,8 @@ import (
 
 // handlesUserPaths lists the packages, with those below them, in which root handles paths that users can shape.
 var handlesUserPaths = []string{
-	"cluster/agent", "cluster/api", "cluster/checkpoint", "cluster/internal/fill", "cluster/member", "csv/directory", "protection/capture",
+	"cluster/agent", "cluster/api", "cluster/checkpoint", "cluster/internal/fill", "cluster/member", "cluster/internal/provisioner",
+	"cluster/internal/vmimport", "csv/directory", "protection/capture",
 	"resources/filesystem", "resources/media", "resources/share", "resources/vm",
 }
 

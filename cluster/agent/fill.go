@@ -2,19 +2,14 @@ package agent
 
 import (
 	"context"
-	"fmt"
-	"path/filepath"
 
-	"google.golang.org/protobuf/proto"
-
-	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/fill"
 	"quorate/protection/store"
 )
 
 // ReplicasFolder is the directory on a volume that has a store of restore points for each peer.
-const ReplicasFolder = ".replicas"
+const ReplicasFolder = fill.ReplicasFolder
 
 func (a *Agent) filler() fill.Worker {
 	return fill.Worker{
@@ -40,16 +35,5 @@ func (a *Agent) fillDisks(ctx context.Context, name string) error {
 func (a *Agent) SetFillKey(name, key string) error { return a.filler().SetKey(name, key) }
 
 func (a *Agent) storeWith(ctx context.Context, from *pb.FillSource) (*store.Store, error) {
-	var target *pb.BackupTarget
-	var volume string
-	a.DB.View(func(s *pb.State) {
-		target, volume = proto.CloneOf(s.BackupTargets[from.Target]), s.Peers[from.Peer].GetVolume()
-	})
-	switch {
-	case target != nil:
-		return backupjob.Targets{RunDir: a.Server.Opt.RunDir}.Open(ctx, target, fill.Stall)
-	case volume != "":
-		return store.New(store.Options{Dir: filepath.Join(a.Server.Opt.StorageDir, volume, ReplicasFolder, from.Peer), Stall: fill.Stall}), nil
-	}
-	return nil, fmt.Errorf("the cluster no longer has the backup target or peer %s: add it again", from.Target+from.Peer)
+	return fill.StoreOf(ctx, a.DB, a.Server.Opt, from)
 }

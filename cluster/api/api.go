@@ -1,8 +1,9 @@
 // Package api is clusterd's RPC layer: it authorizes a request, executes it and builds the response.
 //
-// The rule for what belongs where: api has the RPC handlers, that is, everything that handles a connect
-// request, response or stream. cluster/member has the operations and queries that handlers share, and knows
-// no RPC envelope of a caller. cluster/answer converts the database's state into response messages.
+// The rule for what belongs where: api has the RPC handlers, except those of backups and of replicas, which it embeds from
+// cluster/protect and cluster/site. No handler calls another. cluster/member has the operations and queries that handlers
+// share, and knows no RPC envelope of a caller. internal/provision has the procedure that puts a VM on a volume.
+// cluster/answer converts the database's state into response messages.
 //
 // cluster/node serves this API on the node's TLS port and on a socket for root. The .proto states beside each
 // rpc which roles may call it, and package access enforces that. Checks that depend on the contents of a
@@ -76,6 +77,7 @@ type API struct {
 	streams     allowance.Counter
 	copies      imageCopies
 	imports     fill.Imports
+	uploads     uploadTasks
 	vmTraffic   trafficMeter
 	recent      struct {
 		sync.Mutex
@@ -90,7 +92,7 @@ func New(conf Config) *API {
 		conf.Quotas = &quota.Keeper{}
 	}
 	h := &API{Config: conf, instance: uuid.NewString(), validations: make(slots, maxValidations)}
-	h.Handlers, h.Sites = protect.New(h.member, h.VmAdd), site.New(h.member, h)
-	h.Starter = h
+	h.Handlers = protect.New(h.member, nil)
+	h.Sites = site.New(h.member, nil)
 	return h
 }

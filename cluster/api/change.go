@@ -21,20 +21,20 @@ import (
 
 // VmChange implements the service. The VM's node makes the change.
 func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeRequest]) (*connect.Response[apipb.VmChangeResponse], error) {
-	m, err := h.member()
-	if err != nil {
-		return nil, err
-	}
-	name, op := r.Msg.Name, pb.Operation_OPERATION_SETTINGS_CHANGE
-	switch r.Msg.Change.(type) {
+	return byMember(h, func(m *member.Member) (*apipb.VmChangeResponse, error) { return h.changeVM(ctx, m, r.Msg) })
+}
+
+func (h *API) changeVM(ctx context.Context, m *member.Member, r *apipb.VmChangeRequest) (_ *apipb.VmChangeResponse, err error) {
+	name, op := r.Name, pb.Operation_OPERATION_SETTINGS_CHANGE
+	switch r.Change.(type) {
 	case *apipb.VmChangeRequest_AddDisk, *apipb.VmChangeRequest_SetDisk, *apipb.VmChangeRequest_GrowDisk, *apipb.VmChangeRequest_RemoveDisk:
 		op = pb.Operation_OPERATION_DISK_CHANGE
 	}
-	if onlyLimits(r.Msg) { // no file changes, so a backup can continue
+	if onlyLimits(r) { // no file changes, so a backup can continue
 		op = pb.Operation_OPERATION_SETTINGS_CHANGE
 	}
-	hardware := r.Msg.GetSet().GetHardware()
-	if needsStoppedVM(r.Msg.GetSet()) { // the UEFI variables are a disk, and a backup must not copy half of the change
+	hardware := r.GetSet().GetHardware()
+	if needsStoppedVM(r.GetSet()) { // the UEFI variables are a disk, and a backup must not copy half of the change
 		op = pb.Operation_OPERATION_DISK_CHANGE
 	}
 	if m.DB.View(func(s *pb.State) { err = checkHardwareChange(s, hardware) }); err != nil {
@@ -43,7 +43,7 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 	if err := m.Claims.Refusal(ctx, op, name); err != nil {
 		return nil, err
 	}
-	if _, err := savedForChange(ctx, m, r.Msg); err != nil {
+	if _, err := savedForChange(ctx, m, r); err != nil {
 		return nil, err
 	}
 	at, err := locate(ctx, m, name)
@@ -52,15 +52,19 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 	}
 	if at.there != nil {
 		defer at.done()
-		return at.there.VmChange(ctx, connect.NewRequest(r.Msg))
+		res, err := at.there.VmChange(ctx, connect.NewRequest(r))
+		if err != nil {
+			return nil, err
+		}
+		return res.Msg, nil
 	}
-	if tags := r.Msg.GetSet().GetTags(); tags != nil {
+	if tags := r.GetSet().GetTags(); tags != nil {
 		if err := cluster.CheckTags(tags.All...); err != nil {
 			return nil, connect.NewError(connect.CodeInvalidArgument, err)
 		}
 		defer m.PublishTags(ctx, name)
 	}
-	c, err := m.ChangeOf(at.volume, r.Msg)
+	c, err := m.ChangeOf(at.volume, r)
 	if err != nil {
 		return nil, err
 	}
@@ -69,10 +73,10 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 			return nil, err
 		}
 	}
-	card := r.Msg.GetSetCard()
+	card := r.GetSetCard()
 	res := &apipb.VmChangeResponse{HardwareSet: hardware != nil, LinkSet: card != nil && card.Disconnected != nil}
 	err = changeHere(ctx, m, &pb.TaskBegin{Operation: op, Machine: name}, func(ctx context.Context, folder string) (err error) {
-		if res.Saved, err = savedForChange(ctx, m, r.Msg); err != nil {
+		if res.Saved, err = savedForChange(ctx, m, r); err != nil {
 			return err
 		}
 		if err := h.checkAddedFile(ctx, m, folder, c); err != nil {
@@ -87,7 +91,7 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 		res.Running, res.Waits, res.Why, res.Device = out.Running, differences(out.Waits), out.Why, out.Device
 		return err
 	})
-	return connect.NewResponse(res), err
+	return res, err
 }
 
 // checkAddedFile refuses an existing file whose base images only root may give to a VM. A guest may have written the file's header.

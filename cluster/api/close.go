@@ -10,6 +10,7 @@ import (
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
 	"quorate/csv/directory"
 )
 
@@ -78,11 +79,11 @@ func (h *API) CsvSet(ctx context.Context, r *connect.Request[apipb.CsvSetRequest
 func (h *API) CsvRemove(
 	ctx context.Context, r *connect.Request[apipb.CsvRemoveRequest],
 ) (*connect.Response[apipb.CsvRemoveResponse], error) {
-	m, err := h.member()
-	if err != nil {
-		return nil, err
-	}
-	name, disk, dir := r.Msg.Volume, "", ""
+	return byMember(h, func(m *member.Member) (*apipb.CsvRemoveResponse, error) { return removeVolume(ctx, m, r.Msg) })
+}
+
+func removeVolume(ctx context.Context, m *member.Member, r *apipb.CsvRemoveRequest) (_ *apipb.CsvRemoveResponse, err error) {
+	name, disk, dir := r.Volume, "", ""
 	m.DB.View(func(s *pb.State) {
 		disk, dir = s.Disks[s.Volumes[name].GetDisk()].GetName(), s.Volumes[name].GetDirectory()
 	})
@@ -103,5 +104,5 @@ func (h *API) CsvRemove(
 			return nil, fmt.Errorf("%s was removed, but its directory is still marked as a volume: %w", name, err)
 		}
 	}
-	return connect.NewResponse(&apipb.CsvRemoveResponse{Disk: disk + dir}), nil
+	return &apipb.CsvRemoveResponse{Disk: disk + dir}, nil
 }

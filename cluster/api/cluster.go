@@ -108,16 +108,16 @@ const removeTimeout = 90 * time.Second
 func (h *API) NodeRemove(
 	ctx context.Context, r *connect.Request[apipb.NodeRemoveRequest],
 ) (*connect.Response[apipb.NodeRemoveResponse], error) {
-	m, err := h.member()
-	if err != nil {
-		return nil, err
-	}
+	return byMember(h, func(m *member.Member) (*apipb.NodeRemoveResponse, error) { return h.removeNode(ctx, m, r.Msg) })
+}
+
+func (h *API) removeNode(ctx context.Context, m *member.Member, r *apipb.NodeRemoveRequest) (_ *apipb.NodeRemoveResponse, err error) {
 	id, name := m.ID.NodeID, m.ID.NodeName
-	if r.Msg.Node != "" {
-		if id, err = m.NodeNamed(r.Msg.Node); err != nil {
+	if r.Node != "" {
+		if id, err = m.NodeNamed(r.Node); err != nil {
 			return nil, err
 		}
-		name = r.Msg.Node
+		name = r.Node
 	}
 	leave := func(ctx context.Context, cancel bool) error {
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeLeave{NodeLeave: &pb.NodeLeave{Node: id, Cancel: cancel}}})
@@ -138,7 +138,7 @@ func (h *API) NodeRemove(
 	}
 	switch {
 	case err == nil || id == m.ID.NodeID && h.current() != m:
-		return connect.NewResponse(&apipb.NodeRemoveResponse{Node: name}), nil
+		return &apipb.NodeRemoveResponse{Node: name}, nil
 	case m.Ctx.Err() == nil:
 		err = errors.Join(err, leave(m.Ctx, true))
 	}

@@ -11,6 +11,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
@@ -47,7 +48,7 @@ func (h *API) VmControl(
 	if r.Msg.Wait {
 		limit := agent.StopMargin
 		if restarts {
-			limit += m.StopTime(ctx, name) + vmStartWait
+			limit += m.StopTime(ctx, name) + provisioner.StartTimeout
 		}
 		err = m.Until(ctx, limit, fmt.Sprintf("the %s of %s is complete", r.Msg.Operation, name), func(s *pb.State) (bool, error) {
 			task := cluster.ControlTask(s, name, op, asked.Number)
@@ -107,5 +108,5 @@ func controlFinished(s *pb.State, name string, task *pb.Task) (bool, error) {
 	case g.Desire != pb.Desire_DESIRE_STARTED:
 		return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was stopped in the meantime", name))
 	}
-	return startedHere(s, g)
+	return provisioner.StartedHere(s, g)
 }

@@ -36,10 +36,10 @@ func (h *API) CsvEnable(
 
 // CsvAdd implements the service.
 func (h *API) CsvAdd(ctx context.Context, r *connect.Request[apipb.CsvAddRequest]) (*connect.Response[apipb.CsvAddResponse], error) {
-	m, err := h.member()
-	if err != nil {
-		return nil, err
-	}
+	return byMember(h, func(m *member.Member) (*apipb.CsvAddResponse, error) { return h.addVolume(ctx, m, r.Msg) })
+}
+
+func (h *API) addVolume(ctx context.Context, m *member.Member, r *apipb.CsvAddRequest) (_ *apipb.CsvAddResponse, err error) {
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
@@ -48,13 +48,13 @@ func (h *API) CsvAdd(ctx context.Context, r *connect.Request[apipb.CsvAddRequest
 		return nil, connect.NewError(connect.CodeFailedPrecondition,
 			errors.New("shared volumes are not enabled: run `clusterctl csv enable` first"))
 	}
-	if r.Msg.Path != "" {
+	if r.Path != "" {
 		if !agent.ByRoot(ctx, false) {
-			if err := h.emptyDirectory(r.Msg.Path); err != nil {
+			if err := h.emptyDirectory(r.Path); err != nil {
 				return nil, err
 			}
 		}
-		name, err := m.AddDirectory(ctx, r.Msg)
+		name, err := m.AddDirectory(ctx, r)
 		if err == nil {
 			err = m.UntilMounted(ctx, name)
 		}
@@ -62,14 +62,14 @@ func (h *API) CsvAdd(ctx context.Context, r *connect.Request[apipb.CsvAddRequest
 			return nil, err
 		}
 		s = m.DB.Clone()
-		return connect.NewResponse(&apipb.CsvAddResponse{Volume: answer.Volume(s, s.Volumes[name])}), nil
+		return &apipb.CsvAddResponse{Volume: answer.Volume(s, s.Volumes[name])}, nil
 	}
-	d, err := volumeDisk(s, r.Msg.Disk)
+	d, err := volumeDisk(s, r.Disk)
 	if err != nil {
 		return nil, err
 	}
-	name := r.Msg.Name
-	for i := 1; name == "" && !r.Msg.Keep; i++ {
+	name := r.Name
+	for i := 1; name == "" && !r.Keep; i++ {
 		if try := fmt.Sprintf("Volume%d", i); s.Volumes[try] == nil {
 			name = try
 		}
@@ -80,7 +80,7 @@ func (h *API) CsvAdd(ctx context.Context, r *connect.Request[apipb.CsvAddRequest
 	if err := checkAddable(s, d, name, m.ID.NodeID); err != nil {
 		return nil, err
 	}
-	if err := member.CheckVolumeSize(s, d.Name, d.Size); err != nil && !r.Msg.Keep { // an existing volume may be smaller than its LUN
+	if err := member.CheckVolumeSize(s, d.Name, d.Size); err != nil && !r.Keep { // an existing volume may be smaller than its LUN
 		return nil, err
 	}
 	claim, end, err := m.Claim(ctx, d, "volume "+name)
@@ -90,10 +90,10 @@ func (h *API) CsvAdd(ctx context.Context, r *connect.Request[apipb.CsvAddRequest
 	used := false
 	defer func() { end(used) }()
 	epoch := uint64(0)
-	if r.Msg.Keep {
-		name, epoch, err = m.AdoptVolume(ctx, d, r.Msg)
+	if r.Keep {
+		name, epoch, err = m.AdoptVolume(ctx, d, r)
 	} else {
-		err = m.Format(ctx, d, name, r.Msg.Force)
+		err = m.Format(ctx, d, name, r.Force)
 	}
 	if err != nil {
 		return nil, err
@@ -109,7 +109,7 @@ func (h *API) CsvAdd(ctx context.Context, r *connect.Request[apipb.CsvAddRequest
 		return nil, err
 	}
 	s = m.DB.Clone()
-	return connect.NewResponse(&apipb.CsvAddResponse{Volume: answer.Volume(s, s.Volumes[name])}), nil
+	return &apipb.CsvAddResponse{Volume: answer.Volume(s, s.Volumes[name])}, nil
 }
 
 // checkAddable refuses, before the disk d is erased, a volume that the database would refuse afterwards. s is

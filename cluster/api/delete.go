@@ -80,7 +80,7 @@ func (h *API) deleteVM(ctx context.Context, m *member.Member, r *connect.Request
 	name, folder := r.Msg.Name, res.Folder
 	entry := m.MachineEntry(trash.Deleted, name, folder) // while the database still has the VM's policy
 	if res.HighlyAvailable {
-		if _, err := h.VmRemove(ctx, connect.NewRequest(&apipb.VmRemoveRequest{Name: name, DiscardState: true})); err != nil {
+		if err := removeGroup(ctx, m, name, true); err != nil {
 			return nil, err
 		}
 	}

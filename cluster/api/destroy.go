@@ -41,19 +41,19 @@ func (h *API) ClusterDestroy(
 			continue
 		}
 		tell.Say("groups", "remove %s", name)
-		if _, err := h.VmRemove(ctx, connect.NewRequest(&apipb.VmRemoveRequest{Name: name})); err != nil {
+		if err := removeGroup(ctx, m, name, false); err != nil {
 			return err
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
 		tell.Say("volumes", "close %s, which keeps its data", name)
-		if _, err := h.CsvRemove(ctx, connect.NewRequest(&apipb.CsvRemoveRequest{Volume: name})); err != nil {
+		if _, err := removeVolume(ctx, m, &apipb.CsvRemoveRequest{Volume: name}); err != nil {
 			return err
 		}
 	}
 	if s.Quorum.GetWitnessDisk() != "" || s.Quorum.GetWitnessShare() != "" {
 		tell.Say("quorum", "release the witness")
-		if _, err := h.QuorumSet(ctx, connect.NewRequest(&apipb.QuorumSetRequest{Mode: string(quorum.NodeMajority)})); err != nil {
+		if err := m.SetQuorum(ctx, member.WitnessWish{Mode: string(quorum.NodeMajority)}, "requested by an administrator"); err != nil {
 			return err
 		}
 	}
@@ -84,7 +84,7 @@ func (h *API) removeAndWait(ctx context.Context, m *member.Member, n *pb.Node) e
 		return err
 	}
 	defer done()
-	if _, err := h.NodeRemove(ctx, connect.NewRequest(&apipb.NodeRemoveRequest{Node: n.Name})); err != nil {
+	if _, err := h.removeNode(ctx, m, &apipb.NodeRemoveRequest{Node: n.Name}); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, departureTimeout)

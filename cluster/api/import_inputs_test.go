@@ -320,3 +320,6 @@ func (in inputs) writeDescriptions() {
 	in.ova("xen.xva", "ova.xml", "attributes")
 	in.ova("changed.ova", "m.ovf", "plain.ovf", "m.mf", "m.mf", "system.vmdk", "other/system.vmdk")
 }
+
+// chunkName is the name that OVF gives to a part of a file.
+func chunkName(file string, n int) string { return fmt.Sprintf("%s.%09d", file, n) }

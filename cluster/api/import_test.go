@@ -20,6 +20,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/vmimport"
 	"quorate/resources/vm"
 )
 
@@ -253,21 +254,20 @@ func TestImportRejectsFilesThatAreNotAVM(t *testing.T) {
 func TestCancelledImportLeavesNothing(t *testing.T) {
 	r, folder, _ := importRig(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	f := importer{agent: r.m.Agent, root: true}
-	defer f.end()
-	if err := f.read([]string{filepath.Join(folder, "web disk.vmdk")}); err != nil {
+	defer cancel()
+	image := filepath.Join(r.storage, "Volume2", ".media", "web.vmdk") // a caller without a role may name only files on the volumes
+	if err := os.Mkdir(filepath.Dir(image), 0o750); err != nil {
 		t.Fatal(err)
 	}
-	m := f.machines[0]
-	images, err := f.images(&m)
-	if err != nil {
+	if err := os.Rename(filepath.Join(folder, "web disk.vmdk"), image); err != nil {
 		t.Fatal(err)
 	}
-	m.MemoryMiB = 64
-	s, _ := vm.Adopt(m)
-	if _, err := vm.Import(ctx, filepath.Join(r.storage, "Volume1"), s, images, nil); !errors.Is(err, context.Canceled) {
-		t.Errorf("cancelled Import = %v, want context.Canceled", err)
+	request := &apipb.VmImportRequest{Files: []string{image}, Volume: "Volume1", MemoryMib: 64}
+	cancelAtCopy := func(context.Context, string) (copied func(done, total int64), over func()) {
+		return func(int64, int64) { cancel() }, func() {}
+	}
+	if _, err := vmimport.Run(ctx, r.m, request, cancelAtCopy); !errors.Is(err, context.Canceled) {
+		t.Errorf("cancelled import = %v, want context.Canceled", err)
 	}
 	left, err := os.ReadDir(filepath.Join(r.storage, "Volume1"))
 	if err != nil || slices.ContainsFunc(left, func(e os.DirEntry) bool { return e.Name() != ".media" }) {

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 
 	"connectrpc.com/connect"
+	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"quorate/cluster/agent"
@@ -25,10 +27,10 @@ func mediumInfo(p agent.MediaPlace, one media.Medium, machines []string) *apipb.
 
 // MediaList implements the service.
 func (h *API) MediaList(_ context.Context, _ *connect.Request[apipb.MediaListRequest]) (*connect.Response[apipb.MediaListResponse], error) {
-	m, err := h.member()
-	if err != nil {
-		return nil, err
-	}
+	return byMember(h, func(m *member.Member) (*apipb.MediaListResponse, error) { return listMedia(m), nil })
+}
+
+func listMedia(m *member.Member) *apipb.MediaListResponse {
 	res := &apipb.MediaListResponse{}
 	by, unknown := m.MediaUsers()
 	if len(unknown) > 0 {
@@ -50,7 +52,7 @@ func (h *API) MediaList(_ context.Context, _ *connect.Request[apipb.MediaListReq
 			res.Media = append(res.Media, mediumInfo(p, one, by[filepath.Join(p.Folder, one.Name)]))
 		}
 	}
-	return connect.NewResponse(res), nil
+	return res
 }
 
 // MediaRemove implements the service.
@@ -79,8 +81,8 @@ func (h *API) MediaRemove(
 // MediaAdd implements the service. The upload is written to disk chunk by chunk, so the disk's speed
 // throttles the caller.
 func (h *API) MediaAdd(
-	_ context.Context, s *connect.ClientStream[apipb.MediaAddRequest],
-) (*connect.Response[apipb.MediaAddResponse], error) {
+	ctx context.Context, s *connect.ClientStream[apipb.MediaAddRequest],
+) (_ *connect.Response[apipb.MediaAddResponse], err error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -93,7 +95,17 @@ func (h *API) MediaAdd(
 	if err != nil {
 		return nil, err
 	}
-	end, err := receiveMedium(s, up)
+	var cancelled atomic.Bool
+	task := upload{id: uuid.NewString(), name: start.Name, size: start.Size, discard: func() { cancelled.Store(true) }}
+	defer func() { h.uploads.end(task.id, err) }()
+	end, err := receiveMedium(s, up, func(received int) error {
+		if cancelled.Load() {
+			return connect.NewError(connect.CodeAborted, errUploadCancelled)
+		}
+		task.received += int64(received)
+		h.uploads.progress(ctx, m, task)
+		return nil
+	})
 	if err == nil {
 		err = m.Replaceable(place, start) // a VM may have started using the image meanwhile
 	}
@@ -113,8 +125,13 @@ func (h *API) MediaAdd(
 }
 
 // receiveMedium writes the uploaded data until the end message. A stream that ends earlier was interrupted.
-func receiveMedium(s *connect.ClientStream[apipb.MediaAddRequest], up *media.Upload) (*apipb.MediumEnd, error) {
+func receiveMedium(s *connect.ClientStream[apipb.MediaAddRequest], up *media.Upload, report func(received int) error) (
+	*apipb.MediumEnd, error,
+) {
 	for {
+		if err := report(len(s.Msg().Data)); err != nil {
+			return nil, err
+		}
 		if _, err := up.Write(s.Msg().Data); err != nil {
 			return nil, err
 		}

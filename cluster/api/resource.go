@@ -13,9 +13,9 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
-	"quorate/cluster/site"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources"
@@ -26,26 +26,26 @@ import (
 func (h *API) GroupCreate(
 	ctx context.Context, r *connect.Request[apipb.GroupCreateRequest],
 ) (*connect.Response[apipb.GroupCreateResponse], error) {
-	m, err := h.member()
-	if err != nil {
-		return nil, err
-	}
-	if err := site.CheckName(ctx, m, r.Msg.Name, ""); err != nil {
+	return byMember(h, func(m *member.Member) (*apipb.GroupCreateResponse, error) { return createGroup(ctx, m, r.Msg) })
+}
+
+func createGroup(ctx context.Context, m *member.Member, r *apipb.GroupCreateRequest) (_ *apipb.GroupCreateResponse, err error) {
+	if err := (&provisioner.Node{Member: m}).CheckReserved(ctx, r.Name, ""); err != nil {
 		return nil, err
 	}
 	owner := m.OwnerOfNew("")
-	if r.Msg.Node != "" {
-		if owner, err = m.NodeNamed(r.Msg.Node); err != nil {
+	if r.Node != "" {
+		if owner, err = m.NodeNamed(r.Node); err != nil {
 			return nil, err
 		}
 	}
 	if _, err := m.Propose(ctx, &pb.Command{
-		Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: r.Msg.Name, Type: cluster.TypeRole, Owner: owner}}},
+		Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: r.Name, Type: cluster.TypeRole, Owner: owner}}},
 	}); err != nil {
 		return nil, err
 	}
-	g, err := m.GroupInfo(r.Msg.Name)
-	return connect.NewResponse(&apipb.GroupCreateResponse{Group: g}), err
+	g, err := m.GroupInfo(r.Name)
+	return &apipb.GroupCreateResponse{Group: g}, err
 }
 
 // GroupMove implements the service.
@@ -86,25 +86,13 @@ func (h *API) GroupMove(
 			return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was not moved, and is on %s: see `clusterctl events`",
 				g.Name, cluster.NodeName(s, g.Owner)))
 		}
-		return startedHere(s, g)
+		return provisioner.StartedHere(s, g)
 	})
 	if err != nil {
 		return nil, err
 	}
 	g, err := m.GroupInfo(r.Msg.Name)
 	return connect.NewResponse(&apipb.GroupMoveResponse{Group: g}), err
-}
-
-// startedHere reports whether a group is running on its current owner. An error means that it will not start.
-func startedHere(s *pb.State, g *pb.Group) (bool, error) {
-	if g.Status.GetEpoch() != g.Epoch {
-		return false, nil
-	}
-	failed := g.Status.State == pb.GroupState_GROUP_STATE_FAILED && g.Restarts > 0
-	if failed || g.Type == cluster.TypeRole && g.Status.State == pb.GroupState_GROUP_STATE_PAUSED {
-		return false, fmt.Errorf("%s does not start on %s: %s", g.Name, cluster.NodeName(s, g.Owner), g.Status.Detail)
-	}
-	return g.Status.State == pb.GroupState_GROUP_STATE_ONLINE, nil
 }
 
 // ResourceSet implements the service.

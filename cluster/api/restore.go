@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,8 +17,10 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/backup"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
+	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
 	"quorate/resources"
 )
@@ -163,7 +166,7 @@ func (r *restoring) volumes(ctx context.Context) {
 	if !r.saved.Cluster.CsvEnabled {
 		return
 	}
-	if _, err := r.h.CsvEnable(ctx, connect.NewRequest(&apipb.CsvEnableRequest{Enabled: true})); err != nil {
+	if _, err := r.m.Propose(ctx, &pb.Command{Kind: &pb.Command_CsvEnable{CsvEnable: &pb.CsvEnable{Enabled: true}}}); err != nil {
 		r.report("volumes", "enable shared volumes", err)
 		return
 	}
@@ -183,14 +186,14 @@ func (r *restoring) volumes(ctx context.Context) {
 		if v.Directory != "" {
 			add = &apipb.CsvAddRequest{Name: name, Path: v.Directory}
 		}
-		_, err := r.h.CsvAdd(ctx, connect.NewRequest(add))
+		_, err := r.h.addVolume(ctx, r.m, add)
 		r.report("volumes", name, err)
 		if err == nil && len(v.WarnAt) > 0 {
 			_, err = r.m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeSet{VolumeSet: &pb.VolumeSet{Name: name, WarnAt: v.WarnAt}}})
 			r.report("volumes", "warnings of "+name, err)
 		}
 		if err == nil && v.UnmapRate > 0 {
-			_, err = r.h.CsvUnmap(ctx, connect.NewRequest(&apipb.CsvUnmapRequest{Volume: name, On: true, Rate: v.UnmapRate}))
+			_, err = r.h.setUnmap(ctx, r.m, &apipb.CsvUnmapRequest{Volume: name, On: true, Rate: v.UnmapRate})
 			r.report("volumes", "UNMAP of "+name, err)
 		}
 	}
@@ -205,12 +208,13 @@ func (r *restoring) groups(ctx context.Context) {
 		switch g.Type {
 		case cluster.TypeVM:
 			if is == nil {
-				_, err := r.h.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: g.Volume}))
-				r.report("machines", name, err)
+				// The backup targets are restored after the VMs.
+				added := (&provisioner.Node{Member: r.m}).AddExisting(ctx, provision.Request{Name: name, OriginFollows: true}, g.Volume)
+				r.report("machines", name, cmp.Or(added.NotAdded, added.NotHeld))
 			}
 		case cluster.TypeRole:
 			if is == nil {
-				_, err := r.h.GroupCreate(ctx, connect.NewRequest(&apipb.GroupCreateRequest{Name: name}))
+				_, err := createGroup(ctx, r.m, &apipb.GroupCreateRequest{Name: name})
 				if r.report("groups", name, err); err != nil {
 					continue
 				}
@@ -268,7 +272,7 @@ func (r *restoring) start(ctx context.Context) {
 			r.saved.Groups[name].Desire != pb.Desire_DESIRE_STARTED || len(backup.MissingParameters(r.saved.Groups[name], is)) > 0 {
 			continue
 		}
-		_, err := r.h.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name}))
+		_, err := provisioner.Start(ctx, r.m, &apipb.VmStartRequest{Name: name})
 		r.report("start", name, err)
 	}
 }

@@ -105,7 +105,7 @@ func (c *tagChecker) check(ctx context.Context, request any) error {
 		}
 		return c.checkFreeName(ctx, r.NewName)
 	case *apipb.VmMediumRequest:
-		return cmp.Or(c.checkVM(ctx, r.Name), c.checkISO(ctx, r.Iso))
+		return cmp.Or(c.checkVM(ctx, r.Name), c.checkISO(r.Iso))
 	case *apipb.VmChangeRequest:
 		return c.checkChange(ctx, r)
 	case *apipb.GroupSetRequest:
@@ -212,8 +212,8 @@ func (c *tagChecker) checkCreate(ctx context.Context, r *apipb.VmCreateRequest) 
 		return refuseByTag(connect.CodePermissionDenied,
 			"a disk image needs a role for the whole cluster: install from an ISO image, or clone a template that has your tag")
 	}
-	return cmp.Or(c.checkTags(nil, r.Hardware.GetTags()), c.checkFreeName(ctx, r.Name), c.checkISO(ctx, r.Iso),
-		c.checkISO(ctx, r.Hardware.GetDrivers()))
+	return cmp.Or(c.checkTags(nil, r.Hardware.GetTags()), c.checkFreeName(ctx, r.Name), c.checkISO(r.Iso),
+		c.checkISO(r.Hardware.GetDrivers()))
 }
 
 func (c *tagChecker) checkChange(ctx context.Context, r *apipb.VmChangeRequest) error {
@@ -258,15 +258,11 @@ func (c *tagChecker) checkTags(before, after []string) error {
 }
 
 // checkISO allows only the ISO images of the media library. A path could name the disk of another VM.
-func (c *tagChecker) checkISO(ctx context.Context, named string) error {
+func (c *tagChecker) checkISO(named string) error {
 	if named == "" {
 		return nil
 	}
-	res, err := c.h.MediaList(ctx, connect.NewRequest(&apipb.MediaListRequest{}))
-	if err != nil {
-		return err
-	}
-	meant := slices.DeleteFunc(res.Msg.Media, func(m *apipb.MediumInfo) bool {
+	meant := slices.DeleteFunc(listMedia(c.m).Media, func(m *apipb.MediumInfo) bool {
 		return m.Path != named && !resources.SameLabel(m.Name, named)
 	})
 	if len(meant) == 0 || slices.ContainsFunc(meant, func(m *apipb.MediumInfo) bool { return m.Kind != "iso" }) {

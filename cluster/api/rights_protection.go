@@ -90,14 +90,14 @@ func (c *tagChecker) checkPoint(ctx context.Context, choice *apipb.BackupChoice)
 	if err := c.checkHighlyAvailable(ctx, name); err != nil {
 		return err
 	}
-	res, err := c.h.BackupShow(ctx, connect.NewRequest(&apipb.BackupShowRequest{Point: choice}))
+	point, err := protect.FindPoint(ctx, c.m, choice)
 	if err != nil && connect.CodeOf(err) != connect.CodeNotFound {
 		return err
 	}
-	if err != nil || !protect.PointsFor(ctx, c.m, c.caller, c.needed, name)(res.Msg) {
+	if err != nil || !protect.PointsFor(ctx, c.m, c.caller, c.needed, name)(point) {
 		return refuseByTag(connect.CodeNotFound, "%s has no restore point %q: see `clusterctl backup list`", name, cmp.Or(choice.Point, "latest"))
 	}
-	choice.Point, choice.Target = res.Msg.Id, res.Msg.Target
+	choice.Point, choice.Target = point.Id, point.Target
 	return nil
 }
 

@@ -14,17 +14,14 @@ import (
 
 	"connectrpc.com/connect"
 	"golang.org/x/sys/unix"
-	"google.golang.org/protobuf/encoding/protojson"
 
-	"quorate/cluster"
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/quota"
 	"quorate/cluster/member"
-	"quorate/cluster/names"
-	"quorate/cluster/protect"
 	"quorate/internal/durable"
+	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/internal/trash"
@@ -124,9 +121,9 @@ func (t trashRestore) reverted(ctx context.Context) (err error) {
 	return err
 }
 
-// claim runs a step of the restore under a claim on its VM.
-func (t trashRestore) claim(ctx context.Context, op pb.Operation, do func(context.Context) error) error {
-	return t.m.Claims.Run(ctx, &pb.TaskBegin{Operation: op, Machine: t.out.Name, Detail: "from the entry " + t.entry.ID + " of the trash"}, do)
+// task returns the claim for the restore.
+func (t trashRestore) task(op pb.Operation) *pb.TaskBegin {
+	return &pb.TaskBegin{Operation: op, Machine: t.out.Name, Detail: "from the entry " + t.entry.ID + " of the trash"}
 }
 
 // disk restores a disk on the node of its VM. If that is another node, it returns that node's response.
@@ -155,7 +152,7 @@ func (t trashRestore) disk(ctx context.Context) (*apipb.TrashRestoreResponse, er
 		}
 		return res.Msg, nil
 	}
-	return nil, t.claim(ctx, pb.Operation_OPERATION_DISK_CHANGE, func(ctx context.Context) error {
+	return nil, t.m.Claims.Run(ctx, t.task(pb.Operation_OPERATION_DISK_CHANGE), func(ctx context.Context) error {
 		now, found := t.owner() // the claim may have waited
 		at, err := locate(ctx, t.m, place.Name)
 		if at.there != nil {
@@ -201,8 +198,7 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 	if ctx, err = t.m.Claims.Commit(ctx); err != nil {
 		return errors.Join(err, putBack())
 	}
-	res, err := t.h.VmChange(ctx,
-		connect.NewRequest(&apipb.VmChangeRequest{Name: place.Name, Change: &apipb.VmChangeRequest_AddDisk{AddDisk: add}}))
+	res, err := t.h.changeVM(ctx, t.m, &apipb.VmChangeRequest{Name: place.Name, Change: &apipb.VmChangeRequest_AddDisk{AddDisk: add}})
 	switch code := connect.CodeOf(withErrorCode(err)); {
 	case err == nil:
 	case durable.IsFull(err): // there was space for the disk, but not for the settings
@@ -213,7 +209,7 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 		return fmt.Errorf("the file is back as %s. If `clusterctl vm show %s` does not list it, add it with `clusterctl vm disk add`: %w",
 			to, shell.Quote(place.Name), err)
 	}
-	if len(res.Msg.Waits) > 0 {
+	if len(res.Waits) > 0 {
 		t.out.Warnings = append(t.out.Warnings, "the VM gets the disk when it is stopped and started")
 	}
 	if err := bin.Delete(t.entry.ID); err != nil && !errors.Is(err, trash.ErrNoEntry) {
@@ -243,154 +239,6 @@ func freeDiskName(place vm.Place, dir, old string) string {
 	}
 }
 
-// machine moves a VM's directory out of the trash, and makes the VM highly available if it was before.
-func (t trashRestore) machine(ctx context.Context) error {
-	name := cmp.Or(names.Clean(t.req.NewName), t.entry.Machine)
-	present, exists := t.owner()
-	if exists && t.req.NewName == "" && (t.entry.Kind == trash.Replaced || t.req.Replace) {
-		name = present.Name // the VM may have been renamed since
-	}
-	if err := cmp.Or(vm.CheckName(name), vm.CheckName(t.entry.Machine)); err != nil {
-		return connect.NewError(connect.CodeInvalidArgument, err)
-	}
-	t.out.Name = t.m.MachineNamed(ctx, names.Among(slices.Collect(maps.Keys(t.m.DB.Clone().Groups)), 0, name))
-	if err := t.m.Claims.Refusal(ctx, pb.Operation_OPERATION_RESTORE, t.out.Name); err != nil {
-		return err
-	}
-	revival, err := t.planRevival(ctx)
-	if err != nil {
-		return err
-	}
-	settings, _, _ := revival.Settings() // a VM with invalid settings cannot start
-	tags, _ := t.currentTags(ctx, revival, settings.Tags)
-	demand := quota.Demand{Machine: t.out.Name, Tags: tags, Size: quota.SizeIn(ctx, revival.From, settings)}
-	if err := quota.Admit(ctx, demand); err != nil || t.req.Check {
-		return err
-	}
-	return t.claim(ctx, pb.Operation_OPERATION_RESTORE, t.revive)
-}
-
-func (t trashRestore) revive(ctx context.Context) error {
-	revival, err := t.planRevival(ctx)
-	if err == nil {
-		ctx, err = t.m.Claims.Commit(ctx)
-	}
-	if settings, _, invalid := revival.Settings(); err == nil && invalid == nil {
-		err = t.m.ReviveAnnexed(ctx, vm.Place{Settings: settings, Folder: revival.Folder})
-	}
-	if err != nil {
-		return err
-	}
-	if err := t.retag(ctx, revival); err != nil {
-		return err
-	}
-	old := member.PlaceOf(revival.Folder)
-	switch err := revival.Do(); {
-	case errors.Is(err, vm.ErrExists), errors.Is(err, vm.ErrLocked):
-		return connect.NewError(connect.CodeFailedPrecondition, err)
-	case err != nil:
-		return err
-	}
-	t.m.PublishTags(ctx, t.out.Name)
-	if err := t.m.Bin(t.entry.Volume).Forget(t.entry.ID); err != nil {
-		t.warn("its description stays in the trash for an hour", err)
-	}
-	if err := t.m.Replaced(ctx, old); err != nil {
-		t.warn("the disks that the replaced VM had on other volumes are still there", err)
-	}
-	t.out.Warnings = append(t.out.Warnings, revival.Warnings(t.entry.Time)...)
-	if t.out.NewIdentity && len(member.PlaceOf(revival.Folder).Networks) > 0 {
-		t.out.Warnings = append(t.out.Warnings,
-			"it has the host name and the static addresses of its original: disconnect or change its NICs before both run")
-	}
-	if t.entry.Group != nil && !t.m.Known(t.out.Name) {
-		t.rejoin(ctx)
-	}
-	return nil
-}
-
-// planRevival plans the restore of a VM, and refuses it if the name or identity is in use.
-func (t trashRestore) planRevival(ctx context.Context) (vm.Revival, error) {
-	name, volume := t.out.Name, t.entry.Volume
-	r := vm.Revival{From: t.content(), Name: t.entry.Machine, Folder: t.m.Folder(volume, name)}
-	s := t.m.DB.Clone()
-	g := s.Groups[name]
-	elsewhere, _ := t.m.Find(name, "")
-	elsewhere = cmp.Or(g.GetVolume(), elsewhere, volume)
-	_, absent := os.Lstat(r.Folder)
-	overlays, _ := vm.OverlaysIn(r.From)
-	present, _ := vm.Load(r.Folder)
-	same := present.UUID != "" && strings.EqualFold(present.UUID, t.entry.UUID)
-	switch t.out.Replaces = absent == nil; {
-	case elsewhere != volume, g != nil && len(overlays) > 0: // the database would not adopt the checkpoints
-		return r, rpcerr.Refusedf("there is already a VM %s: restore under another name with --as NAME, or move it to the trash first with "+
-			"`clusterctl vm delete %s`",
-			name, shell.Quote(name))
-	case t.out.Replaces && !t.req.Replace && (!same || t.entry.Kind != trash.Replaced || t.req.NewName != ""):
-		return r, rpcerr.Refusedf("there is already a VM %s: restore under another name with --as NAME, or move it to the trash with --replace",
-			name)
-	case g != nil:
-		if err := protect.CheckReplacement(ctx, s, name, volume); err != nil {
-			return r, err
-		}
-	}
-	if t.out.Replaces {
-		if path, user := t.m.UsedByOthers(name, r.Folder); path != "" {
-			return r, rpcerr.Refusedf("%s uses %s, which would go to the trash with %s: give it a file of its own first", user, path, name)
-		}
-		r.Discard = func(folder string) (string, error) {
-			movedTo, err := t.m.ReplaceVia(volume, name, &t.out.Trash)(folder)
-			if movedTo == "" && err == nil {
-				err = rpcerr.Refusedf("the trash of %s cannot accept the current %s: delete that with `clusterctl vm delete` first", volume, name)
-			}
-			return movedTo, err
-		}
-	}
-	settings, _, err := r.Settings()
-	if err != nil && name == r.Name {
-		return r, nil // the VM is restored as it was deleted, with invalid settings
-	} else if err != nil {
-		return r, rpcerr.Refusedf("%s cannot be renamed: %w", t.entry.Entry, err)
-	}
-	other, shared := t.m.SharedWithOthers(vm.Place{Settings: settings, Folder: r.Folder}, name)
-	if other == "" {
-		other, shared = t.rivalFor(ctx, r), "a UUID"
-	}
-	if other != "" && (t.req.NewName == "" || name == r.Name) {
-		return r, rpcerr.Refusedf("%s has %s, which %s has now: with --as NAME it gets a UUID and addresses of its own",
-			t.entry.Entry, shared, other)
-	}
-	r.Renew, t.out.NewIdentity = other != "", other != ""
-	return r, nil
-}
-
 func (t trashRestore) warn(what string, err error) {
-	text := err.Error()
-	if said := new(connect.Error); errors.As(err, &said) {
-		text = said.Message()
-	}
-	t.out.Warnings = append(t.out.Warnings, what+": "+text)
-}
-
-// rejoin adds a restored VM to the cluster, with its previous policy and rules.
-func (t trashRestore) rejoin(ctx context.Context) {
-	name := t.out.Name
-	add := &apipb.VmAddRequest{Name: name, Volume: t.entry.Volume, Place: t.req.Place}
-	if _, err := t.h.VmAdd(ctx, connect.NewRequest(add)); err != nil {
-		t.warn("it is not highly available until `clusterctl vm add "+shell.Quote(name)+"` succeeds", err)
-		return
-	}
-	had := &pb.State{}
-	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(t.entry.Group, had); err != nil {
-		t.warn("its policy and its rules were not restored", err)
-		return
-	}
-	if t.out.NewIdentity { // a copy does not inherit the rules of the original VM
-		had = &pb.State{Groups: map[string]*pb.Group{t.entry.Machine: had.Groups[t.entry.Machine]}}
-	}
-	for _, cmd := range cluster.Rejoin(t.m.DB.Clone(), had, t.entry.Machine, name) {
-		if _, err := t.m.Propose(ctx, cmd); err != nil {
-			t.warn("a part of its policy or of its rules was not restored", err)
-		}
-	}
+	t.out.Warnings = append(t.out.Warnings, what+": "+provision.Message(err))
 }

@@ -16,6 +16,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/cluster/member"
 	"quorate/cluster/replica"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
@@ -26,25 +27,25 @@ const unmapTestTimeout = time.Minute
 
 // CsvUnmap implements the service.
 func (h *API) CsvUnmap(ctx context.Context, r *connect.Request[apipb.CsvUnmapRequest]) (*connect.Response[apipb.CsvUnmapResponse], error) {
-	m, err := h.member()
-	if err != nil {
-		return nil, err
-	}
-	if !r.Msg.On && r.Msg.Rate != 0 {
+	return byMember(h, func(m *member.Member) (*apipb.CsvUnmapResponse, error) { return h.setUnmap(ctx, m, r.Msg) })
+}
+
+func (h *API) setUnmap(ctx context.Context, m *member.Member, r *apipb.CsvUnmapRequest) (_ *apipb.CsvUnmapResponse, err error) {
+	if !r.On && r.Rate != 0 {
 		return nil, rpcerr.Invalidf("a rate applies only if the return of free space is switched on")
 	}
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
 	s := m.DB.Clone()
-	v := s.Volumes[r.Msg.Volume]
+	v := s.Volumes[r.Volume]
 	if v == nil {
-		return nil, noVolume(r.Msg.Volume)
+		return nil, noVolume(r.Volume)
 	}
 	set := &pb.VolumeUnmap{Name: v.Name, Disk: v.Disk}
 	command := &pb.Command{Kind: &pb.Command_VolumeUnmap{VolumeUnmap: set}}
-	if r.Msg.On {
-		set.Rate = cmp.Or(r.Msg.Rate, v.UnmapRate, cluster.DefaultUnmapRate)
+	if r.On {
+		set.Rate = cmp.Or(r.Rate, v.UnmapRate, cluster.DefaultUnmapRate)
 		if err := m.DB.Allowed(command); err != nil {
 			return nil, err
 		}
@@ -63,9 +64,9 @@ func (h *API) CsvUnmap(ctx context.Context, r *connect.Request[apipb.CsvUnmapReq
 	}
 	s = m.DB.Clone()
 	if v = s.Volumes[v.Name]; v == nil {
-		return nil, noVolume(r.Msg.Volume)
+		return nil, noVolume(r.Volume)
 	}
-	return connect.NewResponse(&apipb.CsvUnmapResponse{Volume: answer.Volume(s, v)}), nil
+	return &apipb.CsvUnmapResponse{Volume: answer.Volume(s, v)}, nil
 }
 
 // unmapTester calls TestUnmap on a node.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"time"
 
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
@@ -14,6 +15,12 @@ import (
 	"quorate/cluster/member"
 	"quorate/internal/rpcerr"
 	"quorate/resources/media"
+)
+
+// A cancelled upload is removed between two of its chunks.
+const (
+	discardTimeout = 10 * time.Second
+	discardRetry   = 5 * time.Millisecond
 )
 
 // uploadService implements apipb's UploadService.
@@ -50,6 +57,21 @@ func (s uploadService) place(volume string) (*member.Member, agent.MediaPlace, e
 	return m, place, err
 }
 
+// report records the progress of a resumable upload in its task.
+func (s uploadService) report(ctx context.Context, m *member.Member, place agent.MediaPlace, p media.Partial) {
+	s.h.uploads.progress(ctx, m, upload{id: p.ID, name: p.Name, received: p.Received, size: p.Size, discard: func() {
+		deadline := time.Now().Add(discardTimeout)
+		err := place.Cancel(p.ID)
+		for errors.Is(err, media.ErrConflict) && time.Now().Before(deadline) { // a chunk is being written
+			time.Sleep(discardRetry)
+			err = place.Cancel(p.ID)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			m.Log.Warn("cannot remove a cancelled upload", zap.String("image", p.Name), zap.Error(err))
+		}
+	}})
+}
+
 // UploadBegin implements the service.
 func (s uploadService) UploadBegin(
 	ctx context.Context, r *connect.Request[apipb.MediumStart],
@@ -62,14 +84,15 @@ func (s uploadService) UploadBegin(
 	if err != nil {
 		return nil, uploadError(err)
 	}
+	s.report(ctx, m, place, p)
 	return connect.NewResponse(uploadInfo(place, p)), nil
 }
 
 // UploadWrite implements the service.
 func (s uploadService) UploadWrite(
-	_ context.Context, r *connect.Request[apipb.UploadWriteRequest],
+	ctx context.Context, r *connect.Request[apipb.UploadWriteRequest],
 ) (*connect.Response[apipb.UploadInfo], error) {
-	_, place, err := s.place(r.Msg.Volume)
+	m, place, err := s.place(r.Msg.Volume)
 	if err != nil {
 		return nil, err
 	}
@@ -77,6 +100,7 @@ func (s uploadService) UploadWrite(
 	if err != nil {
 		return nil, uploadError(err)
 	}
+	s.report(ctx, m, place, p)
 	return connect.NewResponse(uploadInfo(place, p)), nil
 }
 
@@ -91,6 +115,7 @@ func (s uploadService) UploadFinish(
 	one, err := place.Complete(r.Msg.Id, r.Msg.Digest, r.Msg.Replace, func(name string) error {
 		return m.Replaceable(place, &apipb.MediumStart{Name: name, Replace: r.Msg.Replace})
 	})
+	s.h.uploads.end(r.Msg.Id, err)
 	if err != nil {
 		return nil, uploadError(err)
 	}
@@ -127,5 +152,9 @@ func (s uploadService) UploadCancel(
 	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&apipb.UploadCancelResponse{}), uploadError(place.Cancel(r.Msg.Id))
+	if err := place.Cancel(r.Msg.Id); err != nil {
+		return nil, uploadError(err)
+	}
+	s.h.uploads.end(r.Msg.Id, errUploadCancelled)
+	return connect.NewResponse(&apipb.UploadCancelResponse{}), nil
 }

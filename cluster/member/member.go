@@ -1,9 +1,8 @@
 // Package member has the operations and queries that clusterd's RPC handlers share, such as adding a node or
 // changing the quorum. Many of them propose several commands and wait for their effect.
 //
-// The rule for what belongs where: cluster/api has the RPC handlers, that is, everything that handles a
-// connect request, response or stream. member has the operations and queries that handlers share, and knows
-// no RPC envelope of a caller.
+// The rule for what belongs where: cluster/api, cluster/protect and cluster/site have the RPC handlers. member has the
+// operations and queries that handlers share, and knows no RPC envelope of a caller.
 //
 // cluster/api and cluster/node call this package. It decides nothing that package cluster decides: the
 // database may refuse any command, and the steps done until then are undone or reported.

@@ -249,15 +249,27 @@ func latest(points []stored) (stored, error) {
 func (h *Handlers) BackupShow(
 	ctx context.Context, r *connect.Request[apipb.BackupShowRequest],
 ) (*connect.Response[apipb.BackupPointInfo], error) {
-	m, err := h.current(ctx)
+	m, err := h.member()
 	if err != nil {
 		return nil, err
 	}
-	p, err := findRestorePoint(ctx, m, r.Msg.Point)
+	info, err := FindPoint(ctx, m, r.Msg.Point)
 	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(p.info()), nil
+	return connect.NewResponse(info), nil
+}
+
+// FindPoint describes the restore point that a caller has chosen.
+func FindPoint(ctx context.Context, m *member.Member, choice *apipb.BackupChoice) (*apipb.BackupPointInfo, error) {
+	if err := m.Barrier(ctx); err != nil {
+		return nil, err
+	}
+	p, err := findRestorePoint(ctx, m, choice)
+	if err != nil {
+		return nil, err
+	}
+	return p.info(), nil
 }
 
 // BackupRemove implements the service.

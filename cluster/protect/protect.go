@@ -21,7 +21,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
-	"quorate/cluster/api/apipb"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
@@ -30,20 +29,18 @@ import (
 	"quorate/resources/vm"
 )
 
-// AddMachine makes a VM on a volume highly available.
-type AddMachine func(context.Context, *connect.Request[apipb.VmAddRequest]) (*connect.Response[apipb.VmAddResponse], error)
-
 // Handlers implement the rpcs of apipb whose names begin with Backup.
 type Handlers struct {
-	member     func() (*member.Member, error)
-	addMachine AddMachine
-	// Starter is needed for a restore that starts its VM.
+	member func() (*member.Member, error)
+	// Starter is ignored.
+	//
+	// Deprecated: a restore starts its VM by itself.
 	Starter Starter
 }
 
 // New returns the handlers of a node. joined returns the node's membership, or an error if it has none.
-func New(joined func() (*member.Member, error), add AddMachine) *Handlers {
-	return &Handlers{member: joined, addMachine: add}
+func New(joined func() (*member.Member, error), _ AddMachine) *Handlers {
+	return &Handlers{member: joined}
 }
 
 // current returns this node's membership, once its replica is up to date.

@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
 	"quorate/cluster/notify"
 	"quorate/internal/rpcerr"
 	"quorate/protection/schedule"
@@ -27,6 +28,10 @@ func (h *Handlers) BackupReport(
 	if err != nil {
 		return nil, err
 	}
+	return connect.NewResponse(reportOf(m)), nil
+}
+
+func reportOf(m *member.Member) *apipb.BackupReportResponse {
 	res := &apipb.BackupReportResponse{}
 	m.DB.View(func(s *pb.State) {
 		report := cluster.ReportOnBackups(s, time.Now(), backupjob.Zone)
@@ -40,7 +45,7 @@ func (h *Handlers) BackupReport(
 			}
 		}
 	})
-	return connect.NewResponse(res), nil
+	return res
 }
 
 // BackupReportSet implements the service.
@@ -69,5 +74,5 @@ func (h *Handlers) BackupReportSet(
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupReportingSet{BackupReportingSet: set}}); err != nil {
 		return nil, err
 	}
-	return h.BackupReport(ctx, connect.NewRequest(&apipb.BackupReportRequest{}))
+	return connect.NewResponse(reportOf(m)), nil
 }

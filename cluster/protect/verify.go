@@ -14,6 +14,7 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/internal/qga"
 	"quorate/internal/rpcerr"
@@ -54,11 +55,22 @@ func (h *Handlers) BackupVerify(
 	return out.Send(&apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info()})
 }
 
+// verify runs a verification as a task.
 func (r reading) verify(ctx context.Context, req *apipb.BackupVerifyRequest) error {
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_VERIFY, Machine: r.Machine, Detail: "from the restore point " + r.ID}
+	if r.namesake { // the task does not concern the VM that has the name now, nor its users
+		task.Machine = ""
+		task.Detail = r.Machine + "@" + r.ID
+	}
+	return r.m.Claims.RunAside(ctx, task, func(ctx context.Context) error { return r.readAndBoot(ctx, req) })
+}
+
+func (r reading) readAndBoot(ctx context.Context, req *apipb.BackupVerifyRequest) error {
 	if err := r.runPhase(ctx, "verifying", func(st *store.Store, which store.Reading) error { return st.Verify(ctx, which) }); err != nil {
 		return err
 	}
-	if r.recordCheck(ctx, ""); req.Boot {
+	r.recordCheck(ctx, "")
+	if req.Boot {
 		return testBoot(ctx, r, req)
 	}
 	return nil

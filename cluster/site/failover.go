@@ -3,8 +3,6 @@ package site
 import (
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"os"
 	"time"
 
@@ -13,10 +11,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/member"
-	"quorate/cluster/protect"
-	"quorate/cluster/sitelink"
-	"quorate/cluster/sitelink/sitepb"
+	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/protection"
@@ -83,7 +78,7 @@ func (h *Sites) ReplicaFailover(
 		if k.m.Known(name) {
 			return rpcerr.Refusedf("%s already belongs to this cluster: to fail it over to %s, run the command there", name, k.peer.Name)
 		}
-		return k.run(ctx, done, f.volume, !r.Msg.StayOff) // resume an interrupted failover
+		return f.activate(ctx, done) // resume an interrupted failover
 	}
 	theirs := standingIn(all, name)
 	if err := f.refusal(theirs, silent); err != nil {
@@ -107,7 +102,15 @@ func (h *Sites) ReplicaFailover(
 	if err := f.takeOver(context.WithoutCancel(ctx), take); err != nil {
 		return err
 	}
-	return f.run(ctx, done, f.volume, !f.req.StayOff)
+	return f.activate(ctx, done)
+}
+
+// activate makes the VM highly available if necessary, and starts it unless it is to stay off. If the caller disconnects, only the
+// wait for the copy of the disks ends.
+func (f *failover) activate(ctx context.Context, done *apipb.ReplicaUpdate) error {
+	request := provision.Request{Name: f.name, Volume: f.volume, Start: !f.req.StayOff}
+	result := f.node(f.name).AddExisting(context.WithoutCancel(ctx), request, f.volume)
+	return f.finish(ctx, request, result, done)
 }
 
 // refusal returns the reason why the failover needs --force, or nil.
@@ -136,15 +139,21 @@ func (f *failover) disks(ctx context.Context, theirs *pb.ReplicaStanding) (point
 		f.early = nil
 		return point, f.renewLocalCopy(ctx)
 	}
-	if err := f.replaceable(ctx); err != nil {
-		return point, err
+	// The VM becomes highly available only after this cluster has taken it over.
+	request := provision.Request{
+		Task: &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: f.name, Detail: "for its failover from " + f.peer.Name},
+		Name: f.name, Volume: f.volume, Replace: true, IfTaken: "rename or delete it",
 	}
-	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: f.name, Detail: "for its failover from " + f.peer.Name}
-	err = f.m.Claims.Run(ctx, task, func(ctx context.Context) (err error) {
-		point, err = f.replaceDisks(ctx, planned)
-		return err
-	})
-	return point, err
+	node := f.node(f.name)
+	if _, err := provision.CheckName(ctx, node, request); err != nil {
+		return point, rpcerr.Refusedf("this cluster's earlier copy of the VM cannot be replaced: %s", errorMessage(err))
+	}
+	source := &failoverSource{failover: f, planned: planned}
+	result, err := provision.Run(ctx, node, request, source)
+	if result.Leftover != nil {
+		f.reportStep("Warning: the disks that the earlier copy of %s had on other volumes are still there: %v", f.name, result.Leftover)
+	}
+	return source.used, err
 }
 
 // renewLocalCopy gives the copy that a forced failover runs again a new generation ID, because the peer may have run
@@ -160,127 +169,6 @@ func (f *failover) renewLocalCopy(ctx context.Context) error {
 		}
 		return vm.RenewGeneration(f.m.HomeOf(f.name))
 	})
-}
-
-// replaceDisks rebuilds the VM's directory from a restore point. A planned failover uses the newest that the
-// peer can send.
-func (f *failover) replaceDisks(ctx context.Context, planned bool) (point protection.Point, err error) {
-	if err := f.replaceable(ctx); err != nil { // it may have moved before it was claimed
-		return point, err
-	}
-	if planned {
-		f.reportStep("Asking %s for a new restore point", f.peer.Name)
-		point, err = f.requestPoint(ctx, &sitepb.Request{Subject: &sitepb.Request_Sync{Sync: f.name}})
-	} else {
-		point, err = f.point(ctx, f.req.Point)
-	}
-	if err != nil {
-		return point, err
-	}
-	p, err := f.machineOf(ctx, point)
-	old := member.PlaceOf(f.folder)
-	if err == nil && planned {
-		point, err = f.copyWithHandOver(ctx, p, point)
-	} else if err == nil {
-		err = f.makeMachine(ctx, p, point)
-	}
-	if err == nil {
-		f.m.PublishTags(ctx, f.name) // before the VM runs, because it may have been handed over at the peer
-		if err := f.m.Replaced(ctx, old); err != nil {
-			f.reportStep("Warning: the disks that the earlier copy of %s had on other volumes are still there: %v", f.name, err)
-		}
-	}
-	return point, err
-}
-
-// replaceable returns an error if this cluster's earlier copy of the VM cannot be replaced now.
-func (f *failover) replaceable(ctx context.Context) (err error) {
-	f.m.DB.View(func(s *pb.State) { err = protect.CheckReplacement(ctx, s, f.name, f.volume) })
-	if err != nil {
-		return rpcerr.Refusedf("this cluster's earlier copy of the VM cannot be replaced: %s", errorMessage(err))
-	}
-	return nil
-}
-
-// requestPoint requests a restore point from the peer, and returns the local copy.
-func (f *failover) requestPoint(ctx context.Context, r *sitepb.Request) (protection.Point, error) {
-	a, err := sitelink.Ask(ctx, f.peer, r)
-	if err != nil {
-		return protection.Point{}, rpcerr.Refusedf("%w; run the command again when that is solved", err)
-	}
-	return f.store.Point(ctx, f.name, a.Point.GetId())
-}
-
-// machineOf describes the VM of a restore point. It replaces the VM in the directory only if both have the
-// same UUID.
-func (f *failover) machineOf(ctx context.Context, point protection.Point) (vm.FromPoint, error) {
-	p, err := f.withCurrentTags(ctx, point, f.folder)
-	p.Discard = f.discardOldCopy
-	p.KeepGeneration = !f.req.Force // only a forced failover loses writes
-	p.Replace, p.Check = true, func(s vm.Settings) error {
-		if old, err := vm.Load(f.folder); err == nil && old.UUID != s.UUID {
-			return rpcerr.Refusedf("%s contains another VM of that name: rename it with `clusterctl vm set %s --name NEW`, or delete it",
-				f.folder, shell.Quote(f.name))
-		}
-		for _, card := range s.Networks {
-			if _, err := f.m.NetworkFor(card.Name); err != nil {
-				return rpcerr.Refusedf("%s needs the network %s: %s", f.name, card.Name, errorMessage(err))
-			}
-		}
-		return nil
-	}
-	return p, err
-}
-
-// discardOldCopy moves the copy that an earlier failover has left here to the trash: it may have writes that were never
-// replicated. A trash that cannot be used does not hold up a failover.
-func (f *failover) discardOldCopy(folder string) (movedTo string, err error) {
-	var id string
-	if movedTo, err = f.m.ReplaceVia(f.volume, f.name, &id)(folder); err != nil && movedTo == "" {
-		f.reportStep("Warning: the earlier copy of %s is deleted, because the trash of %s cannot take it: %v", f.name, f.volume, err)
-		return "", nil
-	}
-	if err == nil && id != "" {
-		f.reportStep("Moving the earlier copy of %s to the trash (%s)", f.name, id)
-	}
-	return movedTo, err
-}
-
-// errChanged means that a VM's settings or disks have changed since the copy began.
-var errChanged = errors.New("the VM was changed")
-
-// copyWithHandOver copies a restore point while the VM still runs at the peer, and only then stops the VM there, so
-// that the downtime covers only the remaining changes.
-func (f *failover) copyWithHandOver(ctx context.Context, p vm.FromPoint, first protection.Point) (last protection.Point, err error) {
-	copyFirst := p.Write
-	p.Write = func(paths map[string]string) error {
-		if err := copyFirst(paths); err != nil {
-			return err
-		}
-		if _, err := f.m.Claims.Commit(ctx); err != nil {
-			return err
-		}
-		f.reportStep("Shutting %s down in %s, and copying what it has changed", f.name, f.peer.Name)
-		if last, err = f.requestPoint(ctx, &sitepb.Request{Subject: &sitepb.Request_HandOver{HandOver: f.name}}); err != nil {
-			return err
-		}
-		ctx = context.WithoutCancel(ctx) // the VM is now stopped at both sites
-		final, err := f.withCurrentTags(ctx, last, f.folder)
-		if err != nil || !p.SameMachine(final) || f.patch(ctx, first, last, paths) != nil {
-			return errChanged
-		}
-		maps.Copy(p.Files, final.Files) // its TPM
-		return nil
-	}
-	if _, err = p.Make(); errors.Is(err, errChanged) {
-		if p, err = f.machineOf(ctx, last); err == nil {
-			_, err = p.Make()
-		}
-	}
-	if err != nil && last.ID != "" {
-		err = fmt.Errorf("%s is off in %s, and could not be created here: %w; run the command again, here or there", f.name, f.peer.Name, err)
-	}
-	return last, err
 }
 
 // takeOver makes this cluster the VM's primary, and waits until the peer can no longer be running it.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,8 +17,9 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/claim"
 	"quorate/cluster/internal/fill"
+	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
-	"quorate/internal/quantity"
+	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/protection"
@@ -50,7 +50,7 @@ func (h *Sites) making(ctx context.Context, machine string, out *connect.ServerS
 	if k.replica, k.peer, err = replicaOf(k.m, machine); err != nil {
 		return nil, err
 	}
-	k.store, err = storeOf(ctx, k.m, k.peer)
+	k.store, err = provisioner.ReplicaStore(ctx, k.m, k.peer)
 	return k, err
 }
 
@@ -123,44 +123,28 @@ func (k *vmBuilder) startEarly(how *apipb.EarlyStart) error {
 	return err
 }
 
-// makeMachine creates a VM from a restore point. Its task can be cancelled until the disks are copied or staged.
-func (k *vmBuilder) makeMachine(ctx context.Context, p vm.FromPoint, point protection.Point) error {
-	commit := func() error {
-		_, err := k.m.Claims.Commit(ctx)
-		return err
+// planFor describes the VM of a restore point. Only a VM that starts at once needs its space in advance: any other copy fails cleanly.
+func (k *vmBuilder) planFor(ctx context.Context, p vm.FromPoint, point protection.Point) (provision.Plan, error) {
+	settings, _, _, err := p.Settings()
+	plan := provision.Plan{
+		Origin: "the restore point", Identity: &settings, IfFull: "free some space",
+		IfShared: "remove that VM from the cluster, or change it first",
 	}
-	if k.early != nil {
-		return k.stageMachine(ctx, p, point, commit)
+	if err == nil && k.early != nil {
+		plan.Bytes, err = k.store.DataSize(ctx, store.Reading{Machine: point.Machine, ID: point.ID})
 	}
-	write := p.Write
-	p.Write = func(paths map[string]string) error {
-		if err := write(paths); err != nil {
-			return err
-		}
-		return commit()
-	}
-	_, err := p.Make()
-	return err
+	return plan, err
 }
 
-func (k *vmBuilder) stageMachine(ctx context.Context, p vm.FromPoint, point protection.Point, commit func() error) error {
-	name, volume := filepath.Base(p.Folder), filepath.Base(filepath.Dir(p.Folder))
-	need, err := k.store.DataSize(ctx, store.Reading{Machine: point.Machine, ID: point.ID})
-	if err != nil {
-		return err
-	}
-	if free, err := k.m.Bin(volume).AvailableFor(need); err != nil {
-		return err
-	} else if free < need {
-		return rpcerr.Refusedf("the restore point has %s of data, and %s has %s free, so nothing was changed: free some space",
-			quantity.Text(need), volume, quantity.Text(free))
-	}
-	source := &pb.FillSource{Peer: k.peer.Name, Directory: point.Machine, Point: point.ID}
-	p = fill.Stage(ctx, k.m.DB, p, source, k.early.Bandwidth, commit)
-	if _, err = p.Make(); err == nil && k.m.Known(name) { // under the claim, so that no other operation takes the disks for complete
-		_, err = k.m.Checkpoints.Adopt(context.WithoutCancel(ctx), name, p.Folder)
-	}
-	return err
+// build creates a VM from a restore point. Its task can be cancelled until the disks are copied or staged.
+func (k *vmBuilder) build(ctx context.Context, p vm.FromPoint, point protection.Point, commit func() error) error {
+	origin := &pb.FillSource{Peer: k.peer.Name, Directory: point.Machine, Point: point.ID}
+	return provisioner.BuildFromPoint(ctx, k.m, p, origin, k.early, commit)
+}
+
+// node returns the provision.Node for a VM.
+func (k *vmBuilder) node(name string) *provisioner.Node {
+	return &provisioner.Node{Member: k.m, BeforeStart: func() { k.reportStep("Starting %s", name) }}
 }
 
 // awaitCopy streams the progress of the copy of a running VM's disks.
@@ -217,29 +201,19 @@ func withRPCCode(err error) error {
 	return err
 }
 
-// run makes a VM highly available if necessary, starts it if start is set, and sends the final update. If the caller disconnects,
-// only the wait for the copy of the disks ends.
-func (k *vmBuilder) run(caller context.Context, done *apipb.ReplicaUpdate, volume string, start bool) error {
-	name, ctx := done.Machine, context.WithoutCancel(caller)
-	if !k.m.Known(name) {
-		if _, err := k.machines.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: volume})); err != nil {
-			return rpcerr.Refusedf("%s is on %s, but is not highly available: %s. Solve that, and run `clusterctl vm add %s`",
-				name, volume, errorMessage(err), shell.Quote(name))
-		}
-	}
-	if k.early != nil { // otherwise the start would find out, and wait for the disks to be served
-		if _, err := k.m.Checkpoints.Adopt(ctx, name, k.m.HomeOf(name)); err != nil {
-			return err
-		}
-	}
-	if start {
-		k.reportStep("Starting %s", name)
-		if _, err := k.machines.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name, Wait: true})); err != nil {
-			return rpcerr.Refusedf("%s is in this cluster now, but has not started: %s", name, errorMessage(err))
-		}
-	}
-	if start && k.early != nil {
-		if err := k.awaitCopy(caller, name); err != nil {
+// finish reports the result of the procedure, follows the copy of a running VM's disks, and sends the final update.
+func (k *vmBuilder) finish(ctx context.Context, r provision.Request, result provision.Result, done *apipb.ReplicaUpdate) error {
+	name := r.Name
+	switch {
+	case result.NotAdded != nil:
+		return rpcerr.Refusedf("%s is on %s, but is not highly available: %s. Solve that, and run `clusterctl vm add %s`",
+			name, r.Volume, errorMessage(result.NotAdded), shell.Quote(name))
+	case result.NotStarted != nil:
+		return rpcerr.Refusedf("%s is in this cluster now, but has not started: %s", name, errorMessage(result.NotStarted))
+	case result.NotHeld != nil:
+		return result.NotHeld
+	case r.Start && k.early != nil:
+		if err := k.awaitCopy(ctx, name); err != nil {
 			return err
 		}
 	}

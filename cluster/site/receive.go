@@ -1,7 +1,6 @@
 package site
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,8 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/cluster"
+	"quorate/cluster/agent"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
 	"quorate/cluster/sitelink"
 	"quorate/cluster/sitelink/sitepb"
@@ -43,11 +44,11 @@ func (h *Sites) receive(
 	if err != nil {
 		return nil, nil, err
 	}
-	st, err := storeOf(ctx, m, p)
+	st, err := provisioner.ReplicaStore(ctx, m, p)
 	var stored protection.Point
 	var uuid string
 	if err == nil {
-		if uuid = storedUUID(ctx, st, theirs.Machine); uuid != "" && offer.Uuid != "" && uuid != offer.Uuid {
+		if uuid = provisioner.StoredUUID(ctx, st, theirs.Machine); uuid != "" && offer.Uuid != "" && uuid != offer.Uuid {
 			err = store.ErrOtherMachine
 		}
 	}
@@ -92,16 +93,7 @@ func (h *Sites) receive(
 
 // partialOf returns the directory in which an interrupted transfer of a VM from a peer is kept.
 func partialOf(m *member.Member, p *pb.Peer, machine string) string {
-	return partialDir(filepath.Join(m.Folder(p.Volume, replicasFolder), p.Name), machine)
-}
-
-// storedUUID returns the UUID of the VM in a replica's restore points, or an empty string.
-func storedUUID(ctx context.Context, st *store.Store, machine string) (uuid string) {
-	points, _ := st.Inventory(ctx, machine) // the Write that follows reports the fault
-	for _, p := range points {
-		uuid = cmp.Or(p.UUID, uuid)
-	}
-	return uuid
+	return partialDir(filepath.Join(m.Folder(p.Volume, agent.ReplicasFolder), p.Name), machine)
 }
 
 // prune removes a replica's expired restore points, unless they are being read or a VM needs them. Damaged restore

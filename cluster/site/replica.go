@@ -11,9 +11,11 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
+	"quorate/cluster/agent"
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
@@ -118,7 +120,7 @@ func (h *Sites) ReplicaDisable(
 	}
 	if err := h.removePoints(ctx, m, p, name); err != nil {
 		return nil, rpcerr.Refusedf("%s is no longer replicated, but its restore points were not deleted from %s: %s",
-			name, m.Folder(p.Volume, replicasFolder), errorMessage(err))
+			name, m.Folder(p.Volume, agent.ReplicasFolder), errorMessage(err))
 	}
 	return info, nil
 }
@@ -129,7 +131,7 @@ func (h *Sites) removePoints(ctx context.Context, m *member.Member, p *pb.Peer, 
 		return err
 	}
 	defer release()
-	st, err := storeOf(ctx, m, p)
+	st, err := provisioner.ReplicaStore(ctx, m, p)
 	if err != nil {
 		return err
 	}
@@ -171,7 +173,7 @@ func (h *Sites) ReplicaPoints(
 	if err != nil {
 		return nil, err
 	}
-	st, err := storeOf(ctx, m, p)
+	st, err := provisioner.ReplicaStore(ctx, m, p)
 	if err != nil {
 		return nil, err
 	}

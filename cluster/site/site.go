@@ -13,33 +13,20 @@ package site
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"sync"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
-	"quorate/cluster/agent"
-	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/internal/rpcerr"
-	"quorate/protection/store"
 )
-
-// Machines are the requests of the API that a failover uses.
-type Machines interface {
-	VmAdd(context.Context, *connect.Request[apipb.VmAddRequest]) (*connect.Response[apipb.VmAddResponse], error)
-	VmStart(context.Context, *connect.Request[apipb.VmStartRequest]) (*connect.Response[apipb.VmStartResponse], error)
-}
 
 // Sites implements the rpcs of apipb whose names begin with Replica or Peer, and serves peers.
 type Sites struct {
-	member   func() (*member.Member, error)
-	machines Machines
+	member func() (*member.Member, error)
 
 	mu sync.Mutex
 	// busy has a channel for each VM whose restore points this node is writing or removing. It is closed when
@@ -48,8 +35,8 @@ type Sites struct {
 }
 
 // New returns the Sites of a node. joined returns the node's membership, or an error if it has none.
-func New(joined func() (*member.Member, error), machines Machines) *Sites {
-	return &Sites{member: joined, machines: machines, busy: map[string]chan struct{}{}}
+func New(joined func() (*member.Member, error), _ Machines) *Sites {
+	return &Sites{member: joined, busy: map[string]chan struct{}{}}
 }
 
 // current returns this node's membership, once its replica is up to date.
@@ -128,33 +115,6 @@ func replicaOf(m *member.Member, machine string) (r *pb.Replica, p *pb.Peer, err
 		return nil, nil, rpcerr.NotFoundf("%q is not replicated: see `clusterctl replica list`", machine)
 	}
 	return r, p, nil
-}
-
-// replicasFolder is the directory on a volume that holds the restore points from peers. It is not a valid VM
-// name.
-const replicasFolder = agent.ReplicasFolder
-
-// storeOf returns the store with a peer's restore points, and creates it if necessary.
-func storeOf(ctx context.Context, m *member.Member, p *pb.Peer) (*store.Store, error) {
-	var err error
-	m.DB.View(func(s *pb.State) {
-		if v := s.Volumes[p.Volume]; v == nil {
-			err = fmt.Errorf("the volume %s, on which the replicas of %s are kept, is no longer in the cluster %s", p.Volume, p.Name, s.Cluster.Name)
-		} else if state := v.Status[m.ID.NodeID].GetState(); state != "redirected" {
-			err = agent.NotDirect(p.Volume, state)
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	dir := m.Folder(p.Volume, replicasFolder)
-	for _, folder := range []string{dir, filepath.Join(dir, p.Name)} { // not MkdirAll: the volume must be mounted
-		if err := os.Mkdir(folder, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
-			return nil, err
-		}
-	}
-	st := store.New(store.Options{Dir: filepath.Join(dir, p.Name)})
-	return st, st.Init(ctx)
 }
 
 // standings returns the replication status of the VMs that are replicated with a peer.

@@ -11,8 +11,9 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/names"
-	"quorate/internal/rpcerr"
+	"quorate/internal/provision"
 	"quorate/internal/shell"
+	"quorate/protection"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
 )
@@ -30,11 +31,10 @@ func (h *Sites) ReplicaTest(
 	if err := vm.CheckName(name); err != nil {
 		return invalid(fmt.Errorf("%w: choose another name with --as", err))
 	}
-	taken := false
-	k.m.DB.View(func(s *pb.State) { taken = s.Groups[name] != nil || s.Replicas[name] != nil })
-	if taken {
-		return rpcerr.Refusedf("there is already a VM %s: delete it with `clusterctl vm delete %s`, or choose another name with --as",
-			name, shell.Quote(name))
+	request := provision.Request{
+		Task: &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: name, Detail: "as a test of the replica of " + r.Msg.Machine},
+		Name: name, Volume: k.peer.Volume, HighlyAvailable: true, Start: true,
+		IfTaken: "delete it with `clusterctl vm delete " + shell.Quote(name) + "`, or choose another name with --as",
 	}
 	if network != "" {
 		if network, err = k.m.NetworkFor(network); err != nil {
@@ -48,26 +48,43 @@ func (h *Sites) ReplicaTest(
 	if err := k.startEarly(r.Msg.Start); err != nil {
 		return err
 	}
-	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: name, Detail: "as a test of the replica of " + r.Msg.Machine}
-	err = k.m.Claims.Run(ctx, task, func(ctx context.Context) error {
-		p, err := k.withCurrentTags(ctx, point, k.m.Folder(k.peer.Volume, name))
-		if err != nil {
-			return err
-		}
-		p.Renew = true
-		// The NICs are changed before the VM is created, so that a crash cannot leave it on a production
-		// network.
-		if p, err = isolated(p, network); err != nil {
-			return err
-		}
-		return k.makeMachine(ctx, p, point)
-	})
+	result, err := provision.Run(ctx, k.node(name), request, &trial{vmBuilder: k, point: point, network: network})
 	if err != nil {
 		return withRPCCode(err)
 	}
-	k.m.Moves.TellEvent(cluster.Info, "replica-tested", r.Msg.Machine,
-		fmt.Sprintf("%s was created from the restore point %s of the replica of %s", name, point.ID, r.Msg.Machine))
-	return k.run(ctx, &apipb.ReplicaUpdate{Machine: name, Point: pointInfo(point)}, k.peer.Volume, true)
+	return k.finish(ctx, request, result, &apipb.ReplicaUpdate{Machine: name, Point: pointInfo(point)})
+}
+
+// trial is the provision.Source of a test of a replica.
+type trial struct {
+	*vmBuilder
+	point   protection.Point
+	network string
+	from    vm.FromPoint
+}
+
+// Plan implements provision.Source.
+func (t *trial) Plan(ctx context.Context, to provision.Target) (provision.Plan, error) {
+	p, err := t.withCurrentTags(ctx, t.point, to.Folder)
+	if err != nil {
+		return provision.Plan{}, err
+	}
+	p.Renew = true
+	// The NICs are changed before the VM is created, so that a crash cannot leave it on a production network.
+	if t.from, err = isolated(p, t.network); err != nil {
+		return provision.Plan{}, err
+	}
+	return t.planFor(ctx, t.from, t.point)
+}
+
+// Build implements provision.Source.
+func (t *trial) Build(ctx context.Context, to provision.Target, commit func() error) error {
+	if err := t.build(ctx, t.from, t.point, commit); err != nil {
+		return err
+	}
+	t.m.Moves.TellEvent(cluster.Info, "replica-tested", t.replica.Machine,
+		fmt.Sprintf("%s was created from the restore point %s of the replica of %s", to.Name, t.point.ID, t.replica.Machine))
+	return nil
 }
 
 // isolated connects a VM's NICs to a network, or removes them if the name is empty.

@@ -8,6 +8,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/provision"
 )
 
 // claimsTheme makes administrators restore and change VMs under claims, on any node, while others start,
@@ -97,28 +98,26 @@ func (a *admin) switchPower(c *clusterd, client int, g string, desire pb.Desire)
 	}
 }
 
-// restore stops a VM and replaces its disks, with the steps of the handler of `backup restore --replace`.
+// restore is `backup restore --replace`.
 func (a *admin) restore(c *clusterd, client int, g string) {
-	a.switchPower(c, client, g, pb.Desire_DESIRE_STOPPED)
-	a.w.e.sleep(time.Second)
 	claim := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: g}
-	err := c.agent.Claims.Run(c.agent.Ctx, claim, func(ctx context.Context) error {
-		volume := c.db.State().Groups[g].GetVolume()
-		err := c.pass(ctx, a.w.e.between(time.Second, 10*time.Second), volume)
+	p := &provisioning{a: a, c: c, client: client}
+	err := p.replace(claim, false, builder(func(ctx context.Context, to provision.Target, commit func() error) error {
+		err := c.pass(ctx, a.w.e.between(time.Second, 10*time.Second), to.Volume)
 		if err == nil {
-			ctx, err = c.agent.Claims.Commit(ctx)
+			err = commit()
 		}
-		if err == nil {
-			err = c.pass(ctx, a.w.e.between(100*time.Millisecond, 5*time.Second), volume) // a volume may be slow
+		if err == nil { // a volume may be slow
+			err = c.pass(context.WithoutCancel(ctx), a.w.e.between(100*time.Millisecond, 5*time.Second), to.Volume)
 		}
 		if err == nil {
 			err = c.n.noded.permit() // as for every write to a volume
 		}
 		if err == nil {
-			a.w.checks.claims.replaces(c.n, claim, volume)
+			a.w.checks.claims.replaces(c.n, claim, to.Volume)
 		}
 		return err
-	})
+	}))
 	a.w.tell("admin", "restores %s, at %s: %v", g, c.n.name, err)
 }
 

@@ -2,12 +2,12 @@ package sim
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"time"
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/provision"
 )
 
 // fillsTheme runs VMs while their disks are copied from a restore point.
@@ -83,26 +83,20 @@ func (f folders) fill(ctx context.Context, name string) error {
 	return nil
 }
 
-// restoreAndStart has the steps of the handler of `backup restore --replace --start`. The restore point is the VM's latest state.
+// restoreAndStart is `backup restore --replace --start`. The restore point is the VM's latest state.
 func (a *admin) restoreAndStart(c *clusterd, client int, name string) {
 	if len(c.db.State().Groups[name].GetCheckpoints().GetList()) > 0 {
 		return
 	}
-	a.switchPower(c, client, name, pb.Desire_DESIRE_STOPPED)
-	a.w.e.sleep(time.Second)
 	claim := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: name}
-	err := c.agent.Claims.Run(c.agent.Ctx, claim, func(ctx context.Context) error {
-		g, folder := c.db.State().Groups[name], c.agent.HomeOf(name)
-		old := g.GetCheckpoints()
-		if g == nil || len(old.GetList()) > 0 || old.GetWork() != 0 || cluster.CheckpointsUnsettled(g) || g.Saved != nil {
-			return errors.New("the VM has checkpoints or a saved state")
-		}
+	p := &provisioning{a: a, c: c, client: client}
+	err := p.replace(claim, true, builder(func(ctx context.Context, to provision.Target, commit func() error) error {
+		old := c.db.State().Groups[name].GetCheckpoints()
 		id, revision := old.GetNext()+1, old.GetRevision()+1
-		ctx, err := c.agent.Claims.Commit(ctx)
-		if err != nil {
+		if err := commit(); err != nil {
 			return err
 		}
-		d, err := folders{c}.open(ctx, folder, 200*time.Millisecond)
+		d, err := folders{c}.open(context.WithoutCancel(ctx), to.Folder, 200*time.Millisecond)
 		if err != nil {
 			return err
 		}
@@ -112,11 +106,13 @@ func (a *admin) restoreAndStart(c *clusterd, client int, name string) {
 			Fill:  &pb.Fill{Id: id, Source: &pb.FillSource{Target: "nas"}},
 			Disks: []*pb.CheckpointDisk{{Path: "disk0.raw", Format: "raw", Size: 1 << 20}},
 		}
+		p.built = d.index
 		a.w.moment(whenLayersChange, c.n, 5*time.Millisecond)
 		a.w.e.sleep(10 * time.Millisecond)
-		_, err = c.agent.Checkpoints.Adopt(ctx, name, folder)
-		return err
-	})
+		return nil
+	}))
 	a.w.tell("admin", "restores %s to start it at once, at %s: %v", name, c.n.name, err)
-	a.switchPower(c, client, name, pb.Desire_DESIRE_STARTED)
+	if err != nil {
+		a.switchPower(c, client, name, pb.Desire_DESIRE_STARTED)
+	}
 }

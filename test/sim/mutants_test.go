@@ -76,6 +76,8 @@ var mutants = []struct {
 	{"copy outlives a start", "storage", 0, 1, "a storage move uses a copy of the VM's current disks, never a copy that predates its start"},
 	{"claim is ignored", "claims", 0, 1, "no VM starts or moves while a restore has claimed it"},
 	{"claim outlives its holder", "claims", 0, 1, "a claim ends when the clusterd that held it was restarted"},
+	{"VM appears without a commit", "claims", 0, 1, "a VM's directory gets its name only under a claim that can no longer be cancelled"},
+	{"restore point is not held", "fills", 0, 1, "the database has the origin of incomplete disks before their claim ends"},
 	{"moves with an open capture", "backups", 0, 1, "a migration or a save begins only when nothing of a backup is left in QEMU"},
 	{"point named by its attempt", "backups", 0, 1, "a job stores one point at most, however often it is repeated"},
 	{"retention by name", "replicas", 0, 1, "a schedule expires only the points of the VM that it has backed up, not those of a namesake"},

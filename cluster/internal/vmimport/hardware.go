@@ -1,4 +1,4 @@
-package api
+package vmimport
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
 	"quorate/internal/choice"
 	"quorate/internal/image"
@@ -76,7 +77,7 @@ func override(m *appliance.Machine, r *apipb.VmImportRequest) (err error) {
 func overrideSettings(m *member.Member, s *vm.Settings, files *importer, r *apipb.VmImportRequest) (err error) {
 	h := r.Hardware
 	var checked vm.Hardware
-	if m.DB.View(func(st *pb.State) { checked, err = hardwareOf(h, st) }); err != nil {
+	if m.DB.View(func(st *pb.State) { checked, err = provisioner.HardwareOf(h, st) }); err != nil {
 		return err
 	}
 	if h.GetSecureBoot() && s.Firmware != vm.UEFI {
@@ -86,7 +87,7 @@ func overrideSettings(m *member.Member, s *vm.Settings, files *importer, r *apip
 		return rpcerr.Invalidf("nothing to boot from: %s describes no disk that can be imported. Create the VM with `clusterctl vm create`",
 			files.from.name)
 	}
-	s.CPUModel, s.Tags, s.MaxMemoryMiB, s.MaxCPUs = modelForNew(r.CpuModel), checked.Tags, checked.MaxMemoryMiB, checked.MaxCPUs
+	s.CPUModel, s.Tags, s.MaxMemoryMiB, s.MaxCPUs = provisioner.CPUModelFor(r.CpuModel), checked.Tags, checked.MaxMemoryMiB, checked.MaxCPUs
 	if err := checked.AddOtherSettings(s); err != nil {
 		return rpcerr.Invalidf("%w", err)
 	}

@@ -1,4 +1,4 @@
-package api
+package vmimport
 
 import (
 	"fmt"
@@ -138,8 +138,8 @@ func (i *importer) checkVirtualBoxSnapshots(g *inputFile) error {
 	return nil
 }
 
-// checkImageIsLatest refuses the image for a new VM if its newer data is in a checkpoint or a snapshot next to it.
-func checkImageIsLatest(a *agent.Agent, name string, root bool) error {
+// CheckImageIsLatest refuses the image for a new VM if its newer data is in a checkpoint or a snapshot next to it.
+func CheckImageIsLatest(a *agent.Agent, name string, root bool) error {
 	files := importer{agent: a, root: root}
 	defer files.end()
 	if g, err := files.open(name); err == nil { // otherwise the creation says what is wrong with the file

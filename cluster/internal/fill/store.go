@@ -1,0 +1,35 @@
+package fill
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster/backupjob"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/options"
+	"quorate/cluster/replica"
+	"quorate/protection/store"
+)
+
+// ReplicasFolder is the directory on a volume that has a store of restore points for each peer.
+const ReplicasFolder = ".replicas"
+
+// StoreOf returns the store that has a restore point.
+func StoreOf(ctx context.Context, db *replica.Database, node options.Node, from *pb.FillSource) (*store.Store, error) {
+	var target *pb.BackupTarget
+	var volume string
+	db.View(func(s *pb.State) {
+		target = proto.CloneOf(s.BackupTargets[from.Target])
+		volume = s.Peers[from.Peer].GetVolume()
+	})
+	switch {
+	case target != nil:
+		return backupjob.Targets{RunDir: node.RunDir}.Open(ctx, target, Stall)
+	case volume != "":
+		return store.New(store.Options{Dir: filepath.Join(node.StorageDir, volume, ReplicasFolder, from.Peer), Stall: Stall}), nil
+	}
+	return nil, fmt.Errorf("the cluster no longer has the backup target or peer %s: add it again", from.Target+from.Peer)
+}

@@ -1,0 +1,150 @@
+package provisioner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"quorate/cluster/agent"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/fill"
+	"quorate/cluster/member"
+	"quorate/internal/provision"
+	"quorate/internal/rpcerr"
+	"quorate/internal/shell"
+	"quorate/protection/store"
+	"quorate/resources"
+	"quorate/resources/vm"
+)
+
+// originTimeout is how long the origin of incomplete disks may take to respond. A VM is accepted without the response, and its
+// copy waits.
+const originTimeout = 10 * time.Second
+
+// Entries implements provision.Node.
+func (n *Node) Entries(ctx context.Context, name, volume string) []provision.Entry {
+	var others []string
+	n.View(func(s *pb.State) {
+		for _, other := range slices.Sorted(maps.Keys(s.Volumes)) {
+			if state := s.Volumes[other].Status[n.ID.NodeID].GetState(); other != volume && (state == "direct" || state == "redirected") {
+				others = append(others, other)
+			}
+		}
+	})
+	answers := make(chan []provision.Entry, len(others))
+	for _, other := range others {
+		go func() { answers <- n.entriesOn(other, name) }()
+	}
+	all := n.entriesOn(volume, name)
+	ctx, cancel := context.WithTimeout(ctx, agent.SettingsRead)
+	defer cancel()
+	for range others {
+		select {
+		case found := <-answers:
+			all = append(all, found...)
+		case <-ctx.Done(): // a volume that hangs must not keep VMs from the others
+			return all
+		}
+	}
+	return all
+}
+
+func (n *Node) entriesOn(volume, name string) (found []provision.Entry) {
+	all, _ := os.ReadDir(n.Folder(volume, "")) // the creation of the directory reports a fault of its own volume
+	for _, e := range all {
+		if resources.SameLabel(e.Name(), name) {
+			_, err := os.Lstat(vm.SettingsPath(n.Folder(volume, e.Name())))
+			found = append(found, provision.Entry{Volume: volume, Name: e.Name(), IsVM: err == nil})
+		}
+	}
+	return found
+}
+
+// Available implements provision.Node.
+func (n *Node) Available(volume string, need int64) (int64, error) {
+	return n.Bin(volume).AvailableFor(need)
+}
+
+// Displace implements provision.Node.
+func (n *Node) Displace(old provision.Target) (cleanUp func(context.Context) error, err error) {
+	if path, user := n.UsedByOthers(old.Name, old.Folder); path != "" {
+		return nil, rpcerr.Refusedf("%s uses %s, which would be replaced with %s: give it a file of its own first", user, path, old.Name)
+	}
+	place := member.PlaceOf(old.Folder)
+	return func(ctx context.Context) error {
+		n.PublishTags(ctx, old.Name) // before the VM runs, because it may belong to other users now
+		return n.Replaced(ctx, place)
+	}, nil
+}
+
+// Checkpoints implements provision.Node.
+func (n *Node) Checkpoints(ctx context.Context, folder string) (*pb.Checkpoints, error) {
+	return n.Member.Checkpoints.Folders.Index(ctx, folder)
+}
+
+// CheckOrigin implements provision.Node.
+func (n *Node) CheckOrigin(ctx context.Context, origin *pb.FillSource) error {
+	ctx, cancel := context.WithTimeout(ctx, originTimeout)
+	defer cancel()
+	if origin.Import != nil {
+		return n.checkImportedFiles(ctx, origin.Import)
+	}
+	known := false
+	n.View(func(s *pb.State) { known = s.BackupTargets[origin.Target] != nil || s.Peers[origin.Peer] != nil })
+	if !known {
+		return fmt.Errorf("the cluster no longer has the backup target or peer %s: add it again", origin.Target+origin.Peer)
+	}
+	st, err := fill.StoreOf(ctx, n.DB, n.Server.Opt, origin)
+	if err == nil {
+		_, err = st.Point(ctx, origin.Directory, origin.Point)
+	}
+	if !errors.Is(err, store.ErrNotFound) {
+		return nil
+	}
+	if origin.Peer != "" {
+		return fmt.Errorf("their restore point %s from %s no longer exists: use another one, from `clusterctl replica points %s`",
+			origin.Point, origin.Peer, shell.Quote(origin.Directory))
+	}
+	return fmt.Errorf("their restore point %s is no longer in %s: restore another one, from `clusterctl backup list`",
+		origin.Point, origin.Target)
+}
+
+// checkImportedFiles checks only files that this node has to read by itself, and without ssh.
+func (n *Node) checkImportedFiles(ctx context.Context, from *pb.ImportSource) error {
+	if from.Remote != "" || from.Node != 0 && from.Node != n.ID.NodeID {
+		return nil
+	}
+	if err := fill.CheckImport(ctx, from); err != nil && ctx.Err() == nil {
+		return fmt.Errorf("the imported files are gone or changed: put them back, or import the VM again: %w", err)
+	}
+	return nil
+}
+
+// BuildError gives an error of resources/vm the code by which the caller of a creation or an import distinguishes it.
+func BuildError(err error) error {
+	switch {
+	case errors.Is(err, vm.ErrExists):
+		return rpcerr.Refusedf("%w", err)
+	case errors.Is(err, vm.ErrSpec):
+		return rpcerr.Invalidf("%w", err)
+	}
+	return agent.Unfit(err)
+}
+
+// BuildFromPoint is provision.Source.Build for a restore point. If early is not nil, it leaves the disks to be copied from origin.
+func BuildFromPoint(ctx context.Context, m *member.Member, p vm.FromPoint, origin *pb.FillSource, early *apipb.EarlyStart,
+	commit func() error,
+) error {
+	if early != nil {
+		p = fill.Stage(ctx, m.DB, p, origin, early.Bandwidth, commit)
+	} else {
+		p.Finish = func(string, vm.Settings, map[string]string) error { return commit() }
+	}
+	_, err := p.Make()
+	return err
+}

@@ -1,0 +1,163 @@
+package vmimport
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/agent"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/provisioner"
+	"quorate/cluster/member"
+	"quorate/cluster/names"
+	"quorate/internal/provision"
+	"quorate/internal/rpcerr"
+	"quorate/internal/shell"
+	"quorate/resources"
+	"quorate/resources/vm"
+	"quorate/resources/vm/appliance"
+)
+
+// planImport returns the settings of the VM and an image for each of its disks, and describes them in res.
+func planImport(ctx context.Context, m *member.Member, files *importer, r *apipb.VmImportRequest, res *apipb.VmImportResponse) (
+	s vm.Settings, images []vm.Image, err error,
+) {
+	was, err := files.choose(r.Vm)
+	if err != nil {
+		return s, nil, err
+	}
+	if err := override(&was, r); err != nil {
+		return s, nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	if images, err = files.images(&was); err != nil {
+		return s, nil, err
+	}
+	if err := cmp.Or(chooseBootDisk(ctx, &was, images, r.BootDisk), chooseFirmware(ctx, &was, images)); err != nil {
+		return s, nil, agent.Unfit(err)
+	}
+	s, res.Left = vm.Adopt(was)
+	if err := overrideSettings(m, &s, files, r); err != nil {
+		return s, nil, err
+	}
+	s.MachineType = m.MachineTypeForNew(ctx)
+	if res.Volume, err = placeFor(ctx, m, &s, r); err != nil {
+		return s, nil, err
+	}
+	m.DB.View(func(st *pb.State) { err = provisioner.CheckEmulated(st, s.Emulated()) })
+	if err != nil {
+		return s, nil, err
+	}
+	describeImport(res, was, s, r)
+	res.Folder = m.Folder(res.Volume, s.Name)
+	for i, img := range images {
+		if img.File != nil {
+			if s.Disks[i].Size, err = img.Measure(ctx); err != nil {
+				return s, nil, agent.Unfit(err)
+			}
+		}
+		d := &apipb.ImportedDisk{File: img.Name, Size: s.Disks[i].Size, Bus: s.Disks[i].Bus, FormerController: was.Disks[i].Controller}
+		if err := m.DiskSizeCheck(res.Volume)(d.Size); err != nil {
+			return s, nil, err
+		}
+		if strings.EqualFold(d.FormerController, d.Bus) {
+			d.FormerController = ""
+		}
+		if stated := was.Disks[i].Size; stated-d.Size >= 1<<20 {
+			res.Left = append(res.Left, fmt.Sprintf("the capacity of %d bytes that the description gives %s: the disk has the %d of its image",
+				stated, img.Name, d.Size))
+		}
+		res.Disks = append(res.Disks, d)
+	}
+	return s, images, connectCards(m, &s, r.Networks, files.machines, res)
+}
+
+// describeImport writes the hardware of an imported VM to res, with what the caller has yet to decide.
+func describeImport(res *apipb.VmImportResponse, was appliance.Machine, s vm.Settings, r *apipb.VmImportRequest) {
+	res.Name, res.Source, res.MemoryMib, res.Cpus, res.Sockets = s.Name, was.Source, s.MemoryMiB, int32(s.CPUs), int32(max(1, s.Sockets))
+	res.Os, res.Firmware, res.SecureBoot, res.Tpm = s.OS, cmp.Or(s.Firmware, vm.BIOS), s.SecureBoot, s.TPM
+	res.Clock, res.Boot = cmp.Or(s.Clock, vm.Clocks[0]), cmp.Or(s.Boot, vm.BootOrders[0])
+	if s.UUID == was.UUID {
+		res.Uuid = s.UUID
+	}
+	if s.MemoryMiB == 0 {
+		res.Needs = append(res.Needs, "the files do not specify the VM's memory: set it with --memory and --cpus, as in --memory 4GiB --cpus 2")
+	}
+	if was.SavedState != "" && r.DiscardState {
+		res.Left = append(res.Left, fmt.Sprintf("the memory of the suspended VM (%q): the guest starts as after a power failure", was.SavedState))
+	} else if was.SavedState != "" {
+		res.Needs = append(res.Needs, fmt.Sprintf("the VM is suspended, so its disks lack what is still in its memory (%q): resume it and "+
+			"shut it down, or add --discard-state to start it as after a power failure", was.SavedState))
+	}
+}
+
+// placeFor determines the volume and the name of an imported VM. The name is checked before the images are read, which is slow.
+func placeFor(ctx context.Context, m *member.Member, s *vm.Settings, r *apipb.VmImportRequest) (volume string, err error) {
+	s.Name = cmp.Or(r.Name, names.Clean(s.Name))
+	if err := vm.CheckName(s.Name); err != nil {
+		return "", rpcerr.Invalidf("%w. Choose another one with --name", err)
+	}
+	if volume, err = provisioner.VolumeFor(m, r.Volume); err != nil {
+		return "", err
+	}
+	m.DB.View(func(st *pb.State) { err = cluster.Has(st, cluster.MachineFormat) })
+	if err != nil {
+		return "", connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	_, err = provision.CheckName(ctx, &provisioner.Node{Member: m}, requestFor(r, s.Name, volume))
+	return volume, err
+}
+
+// connectCards assigns a cluster network to each NIC: the caller's choice for its former network or for all
+// NICs, or else the network with the same name. The choices are for all VMs of the appliance.
+func connectCards(m *member.Member, s *vm.Settings, chosen []*apipb.ImportNetwork, all []appliance.Machine,
+	res *apipb.VmImportResponse,
+) error {
+	var cards []appliance.Card
+	for _, one := range all {
+		cards = append(cards, one.Cards...)
+	}
+	for _, c := range chosen {
+		if c.From != "" && !slices.ContainsFunc(cards, func(n appliance.Card) bool { return resources.SameLabel(n.Network, c.From) }) {
+			return rpcerr.Invalidf("the VM has no NIC on %q", c.From)
+		}
+	}
+	for i := range s.Networks {
+		card := &s.Networks[i]
+		out := &apipb.ImportedCard{From: card.Name, Mac: card.MAC, Model: card.Model}
+		res.Cards = append(res.Cards, out)
+		to := cmp.Or(chosenFor(card.Name, chosen, res.Source != ""), card.Name)
+		network, err := m.NetworkFor(to)
+		switch {
+		case err == nil:
+			out.Network, card.Name = network, network
+		case to != card.Name || res.Source == "":
+			return err
+		default:
+			need := fmt.Sprintf("the cluster has no network %q: choose one for its NIC, as in --network %s",
+				card.Name, shell.Quote(card.Name+"=br0"))
+			if !slices.Contains(res.Needs, need) {
+				res.Needs = append(res.Needs, need)
+			}
+		}
+	}
+	return nil
+}
+
+// chosenFor returns the network that the caller chose for the NICs on a former network, if any.
+func chosenFor(from string, chosen []*apipb.ImportNetwork, described bool) (to string) {
+	for _, c := range chosen {
+		switch {
+		case c.From != "" && resources.SameLabel(c.From, from):
+			return c.Network
+		case c.From == "" && described:
+			to = c.Network
+		}
+	}
+	return to
+}

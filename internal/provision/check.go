@@ -1,0 +1,88 @@
+package provision
+
+import (
+	"context"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/mutant"
+	"quorate/internal/rpcerr"
+	"quorate/resources/vm"
+)
+
+const mebibyte = 1 << 20
+
+// checkSource asks the source for its plan, and refuses a VM that could not be completed or used.
+func (p *procedure) checkSource(ctx context.Context, source Source) error {
+	plan, err := source.Plan(ctx, p.target)
+	if err != nil {
+		return err
+	}
+	if err := p.checkIdentity(ctx, plan); err != nil {
+		return err
+	}
+	if p.target.Replaces {
+		if p.cleanUp, err = p.node.Displace(p.target); err != nil {
+			return err
+		}
+	}
+	if plan.Existing != "" {
+		if err := p.checkOrigin(ctx, p.checkpointsIn(ctx, plan.Existing)); err != nil {
+			return err
+		}
+	}
+	return p.checkSpace(plan)
+}
+
+func (p *procedure) checkIdentity(ctx context.Context, plan Plan) error {
+	uuid := ""
+	if plan.Identity != nil {
+		uuid = plan.Identity.UUID
+	}
+	// A VM that stays outside the cluster is asked when it is added: its name may be free by then.
+	if p.HighlyAvailable {
+		if err := p.node.CheckReserved(ctx, p.Name, uuid); err != nil {
+			return err
+		}
+	}
+	if plan.Identity == nil || plan.MayShare && !p.Start && !p.target.Replaces {
+		return nil
+	}
+	if other, shared := p.node.SharedWithOthers(vm.Place{Settings: *plan.Identity, Folder: p.target.Folder}, p.Name); other != "" {
+		return rpcerr.Refusedf("%s has %s, which %s has now: %s", plan.Origin, shared, other, plan.IfShared)
+	}
+	return nil
+}
+
+func (p *procedure) checkSpace(plan Plan) error {
+	if plan.Bytes == 0 {
+		return nil
+	}
+	free, err := p.node.Available(p.Volume, plan.Bytes)
+	if err != nil || free >= plan.Bytes {
+		return err
+	}
+	return rpcerr.Refusedf("%s has %d MiB of data, and %s has %d MiB free, so nothing was changed: %s",
+		plan.Origin, (plan.Bytes+mebibyte-1)/mebibyte, p.Volume, free/mebibyte, plan.IfFull)
+}
+
+// checkpointsIn returns nil for a list that cannot be read. The VM must come back anyway, and its start reports the damage.
+func (p *procedure) checkpointsIn(ctx context.Context, folder string) *pb.Checkpoints {
+	checkpoints, err := p.node.Checkpoints(ctx, folder)
+	if err != nil || checkpoints.GetRevision() == 0 || mutant.On("restore point is not held") {
+		return nil
+	}
+	return checkpoints
+}
+
+// checkOrigin refuses a VM whose disks can never be completed. Nothing holds a restore point for a VM outside the cluster.
+func (p *procedure) checkOrigin(ctx context.Context, checkpoints *pb.Checkpoints) error {
+	origin := checkpoints.GetFill().GetSource()
+	if origin == nil || p.OriginFollows {
+		return nil
+	}
+	if err := p.node.CheckOrigin(ctx, origin); err != nil {
+		return rpcerr.Refusedf("%s cannot run, so nothing was changed: its disks were not completely copied when it left the cluster, and %w",
+			p.Name, err)
+	}
+	return nil
+}

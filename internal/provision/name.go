@@ -1,0 +1,148 @@
+package provision
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/mutant"
+	"quorate/internal/rpcerr"
+	"quorate/internal/shell"
+	"quorate/resources"
+	"quorate/resources/vm"
+)
+
+// CheckName applies the rule for a free name, and returns the place of the VM.
+//
+// A name is in use, in any letter case, if the cluster has a VM or group with it, if any volume has a VM with it, or if the VM's own
+// volume has any file with it. With Request.Replace the VM may take the place of one that is on its volume, and is off.
+func CheckName(ctx context.Context, n Node, r Request) (Target, error) {
+	p := procedure{node: n, Request: r}
+	err := p.checkName(ctx)
+	return p.target, err
+}
+
+func (p *procedure) checkName(ctx context.Context) error {
+	if err := vm.CheckName(p.Name); err != nil {
+		return rpcerr.Invalidf("%w", err)
+	}
+	p.target = Target{Name: p.Name, Volume: p.Volume, Folder: p.node.Folder(p.Volume, p.Name)}
+	if mutant.On("name is not checked") {
+		return nil
+	}
+	var err error
+	p.node.View(func(s *pb.State) {
+		g := groupNamed(s, p.Name)
+		switch {
+		case g == nil:
+		case !p.Replace || g.Name != p.Name:
+			err = p.refuseTaken(g.Name)
+		default:
+			p.target.Replaces = true
+			if p.AssumeOff {
+				s = withStopped(s, p.Name)
+			}
+			err = CheckReplacement(s, p.Name, p.Volume, p.claimed)
+		}
+	})
+	if err != nil || p.target.Replaces {
+		return err
+	}
+	return p.checkEntries(p.node.Entries(ctx, p.Name, p.Volume))
+}
+
+// checkNameAgain is checkName after a wait, in which the VM that is replaced may have been moved.
+func (p *procedure) checkNameAgain(ctx context.Context) error {
+	volume := ""
+	p.node.View(func(s *pb.State) { volume = s.Groups[p.Name].GetVolume() })
+	if p.target.Replaces && volume != "" && volume != p.Volume {
+		return rpcerr.Refusedf("%s was moved to %s during the restore, and is unchanged: repeat the command", p.Name, volume)
+	}
+	return p.checkName(ctx)
+}
+
+func groupNamed(s *pb.State, name string) *pb.Group {
+	if g := s.Groups[name]; g != nil {
+		return g
+	}
+	for _, g := range s.Groups {
+		if resources.SameLabel(g.Name, name) {
+			return g
+		}
+	}
+	return nil
+}
+
+// checkEntries applies the rule to a name that the database does not have.
+func (p *procedure) checkEntries(all []Entry) error {
+	if p.Replace && slices.ContainsFunc(all, func(e Entry) bool { return e.Volume == p.Volume && e.Name == p.Name }) {
+		p.target.Replaces = true
+		return nil
+	}
+	for _, e := range all {
+		switch {
+		case e.Volume == p.Volume:
+			err := fmt.Errorf("%w: %s; %s", vm.ErrExists, p.node.Folder(e.Volume, e.Name), p.IfTaken)
+			if e.IsVM && p.Task.Operation != pb.Operation_OPERATION_RESTORE { // a restore has a better remedy
+				err = fmt.Errorf("%w, or make the existing VM highly available with `clusterctl vm add %s`", err, shell.Quote(e.Name))
+			}
+			return rpcerr.Refusedf("%w", err)
+		case e.IsVM && p.Replace:
+			return rpcerr.Refusedf("%s is on %s, and is replaced there: leave --to out", e.Name, e.Volume)
+		case e.IsVM:
+			return p.refuseTaken(e.Name)
+		}
+	}
+	return nil
+}
+
+func (p *procedure) refuseTaken(name string) error {
+	return rpcerr.Refusedf("there is already a VM %s: %s", name, p.IfTaken)
+}
+
+// withStopped returns a copy of a database in which a VM is off.
+func withStopped(s *pb.State, name string) *pb.State {
+	s = proto.CloneOf(s)
+	g := s.Groups[name]
+	g.Desire = pb.Desire_DESIRE_STOPPED
+	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Epoch: g.Epoch}
+	return s
+}
+
+// CheckReplacement returns why the files of a VM cannot be replaced on a volume now. It accepts a name that the cluster does not have.
+// claimed is true if a claim has kept other operations away.
+func CheckReplacement(s *pb.State, name, volume string, claimed bool) error {
+	g := s.Groups[name]
+	if g == nil {
+		return nil
+	}
+	var conflict error
+	if !claimed {
+		conflict = cluster.CheckOperation(s, name, pb.Operation_OPERATION_RESTORE)
+	}
+	off := g.Desire == pb.Desire_DESIRE_STOPPED && g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE
+	switch {
+	case g.Type != cluster.TypeVM:
+		return rpcerr.Refusedf("%s is a group, not a VM: restore under another name with --as", g.Name)
+	case conflict != nil:
+		return rpcerr.Refusedf("%w", conflict)
+	case !off:
+		return rpcerr.Refusedf("%s is not off: stop it first with `clusterctl vm stop %s`, or restore under another name with --as",
+			g.Name, shell.Quote(g.Name))
+	case g.Saved != nil:
+		return rpcerr.Refusedf("%s is saved, and its memory does not fit other disks: discard it with `clusterctl vm discard-state %s`",
+			g.Name, shell.Quote(g.Name))
+	case len(g.Checkpoints.GetList()) > 0 || g.Checkpoints.GetRequest() != nil || g.Checkpoints.GetWork() != 0 ||
+		cluster.CheckpointsUnsettled(g):
+		return rpcerr.Refusedf("%s has checkpoints, which do not fit other disks: delete them first (see `clusterctl checkpoint list %s`), "+
+			"or restore under another name with --as", g.Name, shell.Quote(g.Name))
+	case g.Volume != volume:
+		return rpcerr.Refusedf("%s is on %s, and is replaced there: leave --to out, and move it afterwards with `clusterctl vm move-storage`",
+			g.Name, g.Volume)
+	}
+	return nil
+}
