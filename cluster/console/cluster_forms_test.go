@@ -339,10 +339,10 @@ func TestFormsRefuseBadInput(t *testing.T) {
 		{"group-remove&name=vWS08-DC01", "", `no service "vWS08-DC01"`},
 		{"resource&name=Files&resource=smb", "", "No setting was changed"},
 	} {
-		_, page := fillIn(t, b, s.URL, test[0], test[1], "do")
+		form, page := fillIn(t, b, s.URL, test[0], test[1], "do")
 		hasAll(t, page, test[2])
-	}
-	if jobs := c.server.Jobs.StartedBy(ui.User{Name: "anna"}); len(jobs) > 0 {
-		t.Errorf("refused forms started the job %q", jobs[0].Title)
+		if j := c.server.Jobs.Of(ui.User{Name: "anna"}, form.Get("form")); j != nil {
+			t.Errorf("the refused form %s started the job %q", test[0], j.Title)
+		}
 	}
 }

@@ -98,14 +98,24 @@ func TestVMWhoseDisksAreCopied(t *testing.T) {
 	has(t, anna, s.URL+"/tasks", "Give the key again", "Detach", "task cancel 10", "!task cancel 9")
 }
 
-// TestOwnJobIsCancelled checks that a verification outlives its page, and that only its user sees and cancels it.
+func TestVerificationsAndUploadsAreAmongTheTasks(t *testing.T) {
+	f := equippedFake()
+	f.moreTasks = ` tasks {id: 9 operation: "verify" machine: "vWS08-DC01" state: "running"}
+		tasks {id: 10 operation: "upload" detail: "setup.iso" state: "running"}`
+	c, s := serve(t, f)
+	anna, oleg := browser(t, c, s, "anna"), browser(t, c, s, "oleg")
+	has(t, oleg, s.URL+"/tasks", "Verification of a backup", "setup.iso", "task cancel 9", "!task cancel 10")
+	page := pageWith(t, anna, s.URL+"/nodes", "clusterctl task cancel 10")
+	hasAll(t, send(t, anna, s.URL+"/do", formOf(t, page, "task cancel 10")), "The task of setup.iso was told to stop.")
+}
+
+// TestOwnJobIsCancelled checks that the job of a form outlives its request, and that only its user cancels it on its page.
 func TestOwnJobIsCancelled(t *testing.T) {
 	c, s := serve(t, &fake{})
 	anna, oleg := browser(t, c, s, "anna"), browser(t, c, s, "oleg")
 	form, _ := fillIn(t, oleg, s.URL, "verify&name=vWS08-DC01&point=endless&target=nas", "", "do")
 	cancel := "job-cancel&job=" + form.Get("form")
-	has(t, oleg, s.URL+"/nodes", "1 task in progress", "Verify a backup", "do=job-cancel")
-	has(t, anna, s.URL+"/tasks", "!Verify a backup")
+	has(t, oleg, s.URL+"/job?id="+form.Get("form"), "Verify a backup", "do=job-cancel")
 	has(t, anna, s.URL+"/wizard?do="+cancel, "no such task of yours")
 	fillIn(t, oleg, s.URL, cancel, "", "do")
 	pageWith(t, oleg, s.URL+"/job?id="+form.Get("form"), "You have cancelled it.")

@@ -158,19 +158,6 @@ func (all *jobs) Of(u User, form string) *job {
 	return all.all[u.Name+"/"+form]
 }
 
-// StartedBy returns the jobs of a user, newest first.
-func (all *jobs) StartedBy(u User) (out []*job) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	for _, j := range all.all {
-		if j.user == u.Name {
-			out = append(out, j)
-		}
-	}
-	slices.SortFunc(out, func(x, y *job) int { return y.Began.Compare(x.Began) })
-	return out
-}
-
 func (j *job) setStep(step i18n.Phrase) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -23,7 +23,7 @@ func jobPage(a Request) error {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	v := &jobView{Command: j.command.String(), Back: cmp.Or(j.back, "/"), Cancel: a.JobButtons(j)}
+	v := &jobView{Command: j.command.String(), Back: cmp.Or(j.back, "/"), Cancel: a.jobButtons(j)}
 	if j.end != nil {
 		v.Outcome = *j.end
 	}
@@ -50,21 +50,8 @@ func jobPage(a Request) error {
 	return nil
 }
 
-// JobCells returns the title of a job, which links to its page, and its state.
-func (p Page) JobCells(j *job) []PanelCell {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	state := PanelCell{Text: p.Word("running"), Detail: j.step.In(p.Lang)}
-	if j.err != nil {
-		state = PanelCell{Sign: "bad", Text: p.Word("failed"), Detail: i18n.ErrorText(p.Lang, j.err)}
-	} else if j.end != nil {
-		state = TextCell(j.end.Text.In(p.Lang))
-	}
-	return []PanelCell{{Text: p.T(j.Title), Link: "/job?id=" + Escape(j.ID)}, state}
-}
-
-// JobButtons returns the button that cancels a job, if that is possible.
-func (p Page) JobButtons(j *job) []Opener {
+// jobButtons returns the button that cancels a job, if that is possible.
+func (p Page) jobButtons(j *job) []Opener {
 	if !j.cancellable || j.Ended() {
 		return nil
 	}
@@ -75,7 +62,7 @@ var cancelJob = Wizard{
 	Title: "Cancel a task", Intro: "It ends without a result.", Operators: true, ByTag: true, Back: BackTo("/tasks"), Fields: Carrying("job"),
 	Prepare: func(a Request, in Input) (Plan, error) {
 		j := a.Server.Jobs.Of(a.User, in.Get("job"))
-		if j == nil || a.JobButtons(j) == nil {
+		if j == nil || a.jobButtons(j) == nil {
 			return Plan{}, i18n.Fault("this node runs no such task of yours that can be cancelled")
 		}
 		return Plan{

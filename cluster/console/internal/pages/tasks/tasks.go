@@ -10,13 +10,14 @@ import (
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
 	"quorate/internal/quantity"
 )
 
-// operationTitles names the operations on VMs (TaskInfo.operation).
+// operationTitles names the operations (TaskInfo.operation).
 var operationTitles = map[string]i18n.Phrase{
 	"start": i18n.Say("Startup"), "stop": i18n.Say("Shutdown"), "save": i18n.Say("Saving"), "migration": i18n.Say("Migration"),
 	"storage-move": i18n.Say("Storage move"), "storage-cleanup": i18n.Say("Cleanup after a storage move"),
@@ -28,13 +29,11 @@ var operationTitles = map[string]i18n.Phrase{
 	"settings-change": i18n.Say("Change of settings"), "disk-change": i18n.Say("Change of disks"), "restart": i18n.Say("Reboot"),
 	"disk-copy": i18n.Say("Copy of disks"), "attach": i18n.Say("Attached disks of a restore point"),
 	"reset": i18n.Say("Hard reset"), "pause": i18n.Say("Pausing"), "resume": i18n.Say("Resumption"),
+	"verify": i18n.Say("Verification of a backup"), "upload": i18n.Say("Upload"),
 }
 
-// administratorsCancel are the operations that an operator may not begin, and so may not cancel.
-var administratorsCancel = []string{
-	"revert", "restore", "clone", "checkpoint-clone", "create", "import", "rename", "template", "delete", "settings-change", "disk-change",
-	"attach",
-}
+// subjectOf returns the VM of a task. An upload has none, so it is known by its file.
+func subjectOf(t *apipb.TaskInfo) string { return cmp.Or(t.Machine, t.Detail) }
 
 func operationTitle(p *ui.Page, t *apipb.TaskInfo) string {
 	return cmp.Or(operationTitles[t.Operation].In(p.Lang), t.Operation)
@@ -70,18 +69,18 @@ func taskState(p *ui.Page, t *apipb.TaskInfo) ui.PanelCell {
 	return c
 }
 
-// cancelButton returns the button that cancels a task, if the user may do that. The API checks the tags of the VM. The copy of
-// a VM's disks cannot be cancelled.
+// cancelButton returns the button that cancels a task, if that is possible and the user may do it. The API checks the tags of the VM.
 func cancelButton(p *ui.Page, t *apipb.TaskInfo, tags []string) []ui.Button {
-	if hasEnded(t) || t.State == "cancelling" || t.Operation == "disk-copy" || !p.OperatesVM(tags) ||
-		slices.Contains(administratorsCancel, t.Operation) && !p.AdministersVM(tags) {
+	op := cluster.OperationNamed(t.Operation)
+	permitted := p.AdministersVM(tags) || cluster.OperatorMayCancel(op) && p.OperatesVM(tags)
+	if hasEnded(t) || t.State == "cancelling" || !cluster.Cancellable(op) || !permitted {
 		return nil
 	}
 	id, says := strconv.FormatUint(t.Id, 10), p.T("Cancel")
 	if t.Operation == "attach" {
 		says = p.T("Detach")
 	}
-	return []ui.Button{{Name: "task-cancel", On: t.Machine, To: id, Says: says, Same: ui.Clusterctl("task cancel", id)}}
+	return []ui.Button{{Name: "task-cancel", On: subjectOf(t), To: id, Says: says, Same: ui.Clusterctl("task cancel", id)}}
 }
 
 func isShuttingDown(t *apipb.TaskInfo) bool { return t.Operation == "stop" && t.State == "running" }
@@ -134,7 +133,7 @@ func cancelTask(ctx context.Context, api ui.Service, _, number string) error {
 	return err
 }
 
-// tasksPage lists the operations in progress, the user's own jobs on this node, and the operations that have ended.
+// tasksPage lists the operations in progress, and those that have ended.
 func tasksPage(a ui.Request) error {
 	columns := a.Headings("Operation", "VM", "State", "Started", "Requested by")
 	open := ui.Panel{ID: "open", Title: a.T("In progress"), Columns: columns, Empty: a.T("No operation on a VM is in progress.")}
@@ -172,15 +171,6 @@ func tasksPage(a ui.Request) error {
 		a.Health.Sign = "risk"
 	}
 	a.ShowPanels(open)
-	if jobs := a.Server.Jobs.StartedBy(a.User); len(jobs) > 0 {
-		own := ui.Panel{ID: "jobs", Title: a.T("Your forms on this node"), Columns: a.Headings("Form", "State", "Started")}
-		for _, j := range jobs[:min(maxOwnJobs, len(jobs))] {
-			own.Rows = append(own.Rows, ui.PanelRow{
-				ID: j.ID, Cells: append(a.JobCells(j), ui.PanelCell{AtMs: j.Began.UnixMilli()}), Buttons: a.JobButtons(j),
-			})
-		}
-		a.ShowPanels(own)
-	}
 	slices.Reverse(ended)
 	history := ui.Panel{
 		ID: "ended", Title: a.T("Ended"), Columns: columns, Empty: a.T("There are none."), Search: a.T("VM, operation or user"),
@@ -190,9 +180,6 @@ func tasksPage(a ui.Request) error {
 	}, row)
 	return nil
 }
-
-// maxOwnJobs limits the user's jobs on the page of tasks.
-const maxOwnJobs = 10
 
 // taskBar is the list of the operations in progress at the bottom of every page.
 type taskBar struct {
@@ -240,21 +227,15 @@ func taskBarOf(server *ui.Server, p *ui.Page) *taskBar {
 	}
 	for _, t := range found.Value.Tasks[:min(maxInBar, bar.Count)] {
 		state := taskState(p, t)
-		preview = append(preview, t.Machine+": "+strings.ToLower(operationTitle(p, t))+", "+state.Text)
+		preview = append(preview, subjectOf(t)+": "+strings.ToLower(operationTitle(p, t))+", "+state.Text)
 		bar.Rows = append(bar.Rows, ui.PanelRow{
 			ID: strconv.FormatUint(t.Id, 10), Acts: taskButtons(p, t, found.Value.tags[t.Machine]),
-			Cells: []ui.PanelCell{{Text: t.Machine, Detail: operationTitle(p, t)}, state},
+			Cells: []ui.PanelCell{{Text: subjectOf(t), Detail: operationTitle(p, t)}, state},
 		})
 	}
-	for _, j := range server.Jobs.StartedBy(p.User) {
-		if !j.Ended() && p.Path != "/job?id="+ui.Escape(j.ID) {
-			bar.Count++
-			bar.Rows = append(bar.Rows, ui.PanelRow{ID: j.ID, Cells: p.JobCells(j), Buttons: p.JobButtons(j)})
-			preview = append(preview, p.T(j.Title))
-		}
-	}
-	if bar.Preview = strings.Join(preview, "; "); bar.Count == 0 {
+	if bar.Count == 0 {
 		return nil
 	}
+	bar.Preview = strings.Join(preview, "; ")
 	return bar
 }
