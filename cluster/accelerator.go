@@ -1,10 +1,12 @@
 package cluster
 
 import (
-	"fmt"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/notes"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -43,21 +45,22 @@ func (p placing) preferKVM(g *pb.Group, set []resources.Candidate) {
 	}
 	for i := range set {
 		if set[i].Last == "" && LacksKVM(p.s, p.s.Nodes[set[i].ID]) {
-			set[i].Last = withoutKVM
+			last := catalog.NodeLacksKVM.With()
+			set[i].Last, set[i].CodedLast = last.String(), last
 		}
 	}
 }
 
 // acceleratorsDiffer returns why a running VM cannot migrate from one node to another, or an empty string.
-func acceleratorsDiffer(s *pb.State, g *pb.Group, to *pb.Node) string {
+func acceleratorsDiffer(s *pb.State, g *pb.Group, to *pb.Node) message.Text {
 	switch from := s.Nodes[g.Owner]; {
 	case g.Type != TypeVM:
 	case hasKVM(from) && LacksKVM(s, to):
-		return withoutKVM
+		return catalog.NodeLacksKVM.With()
 	case hasKVM(to) && LacksKVM(s, from):
-		return "it has KVM, and an emulated VM cannot continue on KVM"
+		return catalog.EmulatedVMOnKVM.With()
 	}
-	return ""
+	return message.Text{}
 }
 
 // startsWithKVMElsewhere reports whether a VM that is about to start gets another owner first, because its owner has no KVM and a
@@ -82,19 +85,15 @@ func factsOutdated(me *pb.Node, l Local) bool {
 // AcceleratorEvent returns the command that logs that a node has gained or lost KVM, or nil if neither
 // happened.
 func AcceleratorEvent(n *pb.Node, now *pb.NodeFacts) *pb.Command {
-	note := &pb.Note{Subject: n.Name}
-	switch has := now.Accelerator == "kvm"; {
-	case has == hasKVM(n) || n.Facts.GetAccelerator() == "":
+	has := now.Accelerator == "kvm"
+	if has == hasKVM(n) || n.Facts.GetAccelerator() == "" {
 		return nil
-	case has:
-		note.Level, note.Kind = Info, "node-kvm-restored"
-		note.Text = fmt.Sprintf("KVM works on %s now; VMs that run there are emulated until they are stopped and started", n.Name)
-	default:
-		note.Level, note.Kind = Warning, "node-kvm-lost"
-		note.Text = fmt.Sprintf("%s no longer has KVM: %s", n.Name, now.AcceleratorNote)
-		if now.AcceleratorNote == NoteConfiguredTCG {
-			note.Level = Info
-		}
 	}
-	return &pb.Command{Kind: &pb.Command_Note{Note: note}}
+	if has {
+		return notes.Command(n.Name, catalog.NodeKVMRestored.With(n.Name))
+	}
+	if now.AcceleratorNote == NoteConfiguredTCG {
+		return notes.Command(n.Name, catalog.NodeKVMLostConfigured.With(n.Name))
+	}
+	return notes.Command(n.Name, catalog.NodeKVMLost.With(n.Name, now.AcceleratorNote))
 }

@@ -3,10 +3,10 @@ package cluster
 import (
 	"bytes"
 	"crypto/sha256"
-	"fmt"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/resources"
 )
 
@@ -67,7 +67,7 @@ func GrantsOfUser(s *pb.State, user string, credential []byte) ([]*pb.Grant, err
 		credential = certificate.AccountStamp
 	}
 	if account == nil || account.Disabled || !bytes.Equal(account.Stamp, credential) {
-		return nil, fmt.Errorf("the sessions of %s were ended: sign in again", user)
+		return nil, catalog.SessionsEnded.Err(user)
 	}
 	return AccountGrants(s, account), nil
 }

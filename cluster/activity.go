@@ -2,15 +2,14 @@ package cluster
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
-	"quorate/internal/quantity"
 	"quorate/internal/shell"
 	"quorate/resources"
 )
@@ -22,7 +21,7 @@ type activity struct {
 	// ref is the operation's ID in the group's fields. detail is the text that follows "the migration of
 	// web".
 	ref    uint64
-	detail string
+	detail message.Text
 	// idle is true if the operation blocks no other. queued is true if it reserves the VM, but no node has
 	// started work.
 	idle, queued bool
@@ -83,11 +82,11 @@ func activitiesOf(s *pb.State, g *pb.Group) (out []activity) {
 }
 
 func addMoves(s *pb.State, g *pb.Group, add func(activity)) {
-	toNode := func(id uint64) string {
+	toNode := func(id uint64) message.Text {
 		if id == 0 {
-			return ""
+			return message.Text{}
 		}
-		return "to " + nodeNamed(s, id)
+		return catalog.TaskToNode.With(nodeNamed(s, id))
 	}
 	if m := g.Migration; m != nil {
 		add(activity{op: opMigration, ref: m.Id, detail: toNode(m.To), queued: !m.Begun, yields: yieldsInQueue(s, m.Begun)})
@@ -99,11 +98,11 @@ func addMoves(s *pb.State, g *pb.Group, add func(activity)) {
 	}
 	if m := g.StorageMove; copyingStorage(g) {
 		add(activity{
-			op: opStorageMove, ref: m.Id, detail: "to " + m.To, queued: !m.Begun, yields: yieldsInQueue(s, m.Begun),
+			op: opStorageMove, ref: m.Id, detail: catalog.TaskToVolume.With(m.To), queued: !m.Begun, yields: yieldsInQueue(s, m.Begun),
 			finishing: m.Finishing, unshared: !sharesDisks(g),
 		})
 	} else if StorageLeft(g) {
-		add(activity{op: opStorageCleanup, ref: m.Id, detail: "on " + leftoverVolume(m)})
+		add(activity{op: opStorageCleanup, ref: m.Id, detail: catalog.TaskOnVolume.With(leftoverVolume(m))})
 	}
 }
 
@@ -114,9 +113,9 @@ func addCheckpointWork(g *pb.Group, add func(activity)) {
 	}
 	switch r := cp.Request; {
 	case r.GetRevert() != 0:
-		add(activity{op: opRevert, ref: r.Id, detail: "to the checkpoint " + r.Name, queued: cp.Work == 0})
+		add(activity{op: opRevert, ref: r.Id, detail: catalog.TaskToCheckpoint.With(r.Name), queued: cp.Work == 0})
 	case r != nil:
-		add(activity{op: opCheckpoint, ref: r.Id, detail: "named " + r.Name, queued: cp.Work == 0})
+		add(activity{op: opCheckpoint, ref: r.Id, detail: catalog.TaskNamed.With(r.Name), queued: cp.Work == 0})
 	}
 	if cp.Fill != nil {
 		add(activity{op: opFill, ref: cp.Fill.Id, detail: fillDetail(cp.Fill.Source)})
@@ -130,9 +129,12 @@ func addCheckpointWork(g *pb.Group, add func(activity)) {
 func addBackups(s *pb.State, g *pb.Group, add func(activity)) {
 	job := func(id uint64, target string, idle bool) {
 		if IsReplicaTarget(target) {
-			add(activity{op: opReplication, ref: id, detail: "to " + cmp.Or(s.Replicas[g.Name].GetPeer(), "its peer"), idle: idle})
+			add(activity{
+				op: opReplication, ref: id,
+				detail: catalog.TaskToPeer.With(cmp.Or(message.Plain(s.Replicas[g.Name].GetPeer()), catalog.ItsPeer.With())), idle: idle,
+			})
 		} else {
-			add(activity{op: opBackup, ref: id, detail: "to " + target, idle: idle})
+			add(activity{op: opBackup, ref: id, detail: catalog.TaskToPeer.With(target), idle: idle})
 		}
 	}
 	attempt := g.GetBackups().GetAttempt()
@@ -152,7 +154,10 @@ func claimsOn(s *pb.State, name string) (out []activity) {
 		if isAside(t.Operation) {
 			continue
 		}
-		a := activity{op: t.Operation, machine: t.Machine, detail: t.Detail, queued: t.Waiting, node: nodeNamed(s, t.Node), task: t}
+		a := activity{
+			op: t.Operation, machine: t.Machine, detail: t.CodedDetail.Text(t.Detail), queued: t.Waiting, node: nodeNamed(s, t.Node),
+			task: t,
+		}
 		if resources.SameLabel(t.Machine, name) {
 			out = append(out, a)
 		} else if resources.SameLabel(t.NewName, name) {
@@ -212,7 +217,7 @@ func (d *Database) admitUnless(c *pb.Command, name string, op pb.Operation, refu
 }
 
 func refuseFor(name string, op pb.Operation, a activity) *pb.Result {
-	return refuse(pb.Code_CODE_REFUSED, "%s cannot be %s now: %s", name, operations[op].participle, a.describe())
+	return refuse(pb.Code_CODE_REFUSED, catalog.VMBusy.With(name, operations[op].participle, a.describe()))
 }
 
 // CheckOperation returns an error that names the conflicting operation if the overlap table refuses op on a
@@ -220,7 +225,7 @@ func refuseFor(name string, op pb.Operation, a activity) *pb.Result {
 func CheckOperation(s *pb.State, name string, op pb.Operation) error {
 	a, is := findConflict(s, name, op, 0, func(o Overlap) bool { return o == Refused || o == Waits && FormatOf(s) < TaskFormat })
 	if is {
-		return errors.New(refuseFor(name, op, a).Message)
+		return refuseFor(name, op, a).CodedMessage.Text(refuseFor(name, op, a).Message).Err()
 	}
 	return nil
 }
@@ -244,68 +249,76 @@ func heldUp(s *pb.State, g *pb.Group, op pb.Operation) bool {
 
 // WaitsFor describes the operation for which an operation on a VM waits, or returns an empty string.
 func WaitsFor(s *pb.State, name string, op pb.Operation, own uint64) string {
+	return CodedWaitsFor(s, name, op, own).String()
+}
+
+// CodedWaitsFor is WaitsFor for texts with codes.
+func CodedWaitsFor(s *pb.State, name string, op pb.Operation, own uint64) message.Text {
 	if a, is := findConflict(s, name, op, own, notBeside); is {
 		return a.describe()
 	}
-	return ""
+	return message.Text{}
 }
 
 // describeFirst describes the first of some operations that a VM has, or returns the fallback.
-func describeFirst(s *pb.State, g *pb.Group, fallback string, ops ...pb.Operation) string {
+func describeFirst(s *pb.State, g *pb.Group, fallback string, ops ...pb.Operation) message.Text {
 	for _, a := range activitiesOf(s, g) {
 		if a.task != nil && slices.Contains(ops, a.op) {
 			return a.describe()
 		}
 	}
-	return fallback
+	return message.Plain(fallback)
 }
 
 // title names an activity, as in "the migration of web to s2".
-func (a activity) title() string {
+func (a activity) title() message.Text {
 	op := a.op
 	if a.task != nil {
 		op = a.task.Operation
 	}
-	return fmt.Sprintf("the %s of %s", operations[op].noun, strings.TrimSpace(a.machine+" "+a.detail))
+	object := cmp.Or(catalog.VMName.With(a.machine), a.detail)
+	if a.machine != "" && !a.detail.IsZero() {
+		object = catalog.VMWithDetail.With(a.machine, a.detail)
+	}
+	return catalog.TaskTitle.With(operations[op].noun, object)
 }
 
 // describe returns a text that names the activity, who started it, its progress, and how to cancel it.
-func (a activity) describe() string {
-	text := a.title() + " is in progress"
+func (a activity) describe() message.Text {
+	text := catalog.TaskInProgress.With(a.title())
 	if t := a.task; t != nil {
-		text += fmt.Sprintf(" (task %d, begun by %s, %s)", t.Id, cmp.Or(t.By, "the cluster"), a.progress())
+		text = message.Concat(text, catalog.TaskFacts.With(t.Id, cmp.Or(catalog.UserName.With(t.By), catalog.TheCluster.With()), a.progress()))
 	}
 	if cancel := a.cancelCommand(); cancel != "" {
-		return fmt.Sprintf("%s. Wait for it, or cancel it with `%s`", text, cancel)
+		return catalog.WaitOrCancel.With(text, cancel)
 	}
 	switch {
 	case a.task.GetCommitted():
-		return text + ". That step cannot be cancelled. " + lastStepRemedy(a.node)
+		return catalog.StepNotCancellable.With(text, lastStepRemedy(a.node))
 	case a.op == opStorageCleanup:
-		return text + ". Wait for it: it finishes within a minute if its node is healthy"
+		return catalog.WaitAMinute.With(text)
 	}
-	return text + ". Wait for it"
+	return catalog.WaitForTask.With(text)
 }
 
 // lastStepRemedy tells the operator how to end a committed claim. There is no timeout, because a hung holder
 // may wake up and change the VM's files.
-func lastStepRemedy(node string) string {
-	return fmt.Sprintf("It takes seconds, unless clusterd on %s or the volume hangs: "+
-		"then run `systemctl restart clusterd` there, or switch %s off", node, node)
+func lastStepRemedy(node string) message.Text {
+	return catalog.LastStepRemedy.With(node)
 }
 
-func (a activity) progress() string {
+func (a activity) progress() message.Text {
 	switch t := a.task; {
 	case t.CancelledBy != "":
-		return "being cancelled"
+		return catalog.ProgressCancelling.With()
 	case t.Committed:
-		return "in its last step since " + time.UnixMilli(t.CommittedMs).UTC().Format("2006-01-02 15:04:05 MST")
+		return catalog.ProgressLastStep.With(time.UnixMilli(t.CommittedMs).UTC().Format("2006-01-02 15:04:05 MST"))
 	case t.Total > 0:
-		return fmt.Sprintf("%d %% of %s done", TaskPercent(t), quantity.Text(t.Total))
+		return catalog.ProgressPercent.With(TaskPercent(t), t.Total)
 	case a.queued:
-		return "0 % done, queued"
+		return catalog.ProgressQueued.With()
 	}
-	return "no progress reported yet"
+	return catalog.ProgressUnknown.With()
 }
 
 // TaskPercent returns how much of a task is done, from 0 to 100; 0 if that is not known.

@@ -1,11 +1,14 @@
 package cluster
 
 import (
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // The cluster group has the address and the name of the cluster itself. The node that owns it holds
@@ -19,13 +22,13 @@ const (
 
 func (d *Database) clusterSet(c *pb.Command, k *pb.ClusterSet) *pb.Result {
 	if k.Name != nil && *k.Name != d.s.Cluster.Name {
-		if err := CheckName("cluster", *k.Name); err != nil {
-			return refuse(pb.Code_CODE_INVALID, "%v", err)
+		if err := CodedCheckName(catalog.NounCluster.With(), *k.Name); err != nil {
+			return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 		}
 		d.rememberClusterName()
 		old := d.s.Cluster.Name
 		d.s.Cluster.Name = *k.Name
-		d.event(c, Info, "cluster-renamed", *k.Name, "the cluster is now named %s, it was %s", *k.Name, old)
+		d.event(c, *k.Name, catalog.ClusterRenamed.With(*k.Name, old))
 	}
 	if k.Sensitivity != nil && *k.Sensitivity != d.s.Cluster.Sensitivity {
 		if res := d.setSensitivity(c, *k.Sensitivity); res.Code != pb.Code_CODE_OK {
@@ -53,7 +56,7 @@ func (d *Database) setAddress(c *pb.Command, address string) *pb.Result {
 		delete(d.s.Groups, ClusterGroup)
 		d.s.Cluster.Address = ""
 		d.findNetworks(c)
-		d.event(c, Info, "cluster-set", d.s.Cluster.Name, "the address of the cluster, %s, was removed", old)
+		d.event(c, d.s.Cluster.Name, catalog.ClusterSetAddressRemoved.With(old))
 		return ok()
 	}
 	network, res := d.networkFor(address)
@@ -76,8 +79,7 @@ func (d *Database) setAddress(c *pb.Command, address string) *pb.Result {
 	if g.Status == nil {
 		g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: g.Epoch, AtMs: c.AtMs}
 	}
-	d.event(c, Info, "cluster-set", d.s.Cluster.Name, "the address of the cluster is now %s, on %s; %s owns it",
-		address, network.Name, d.nodeName(g.Owner))
+	d.event(c, d.s.Cluster.Name, catalog.ClusterSetAddress.With(address, network.Name, d.nodeName(g.Owner)))
 	return ok()
 }
 
@@ -86,15 +88,15 @@ func (d *Database) setAddress(c *pb.Command, address string) *pb.Result {
 func (d *Database) networkFor(address string) (*pb.Network, *pb.Result) {
 	ip, err := netip.ParseAddr(address)
 	if err != nil {
-		return nil, refuse(pb.Code_CODE_INVALID, "%q is not an IP address", address)
+		return nil, refuse(pb.Code_CODE_INVALID, catalog.NotAnIPAddress.With(address))
 	}
 	if ip.String() != address {
-		return nil, refuse(pb.Code_CODE_INVALID, "write the address %q as %q", address, ip)
+		return nil, refuse(pb.Code_CODE_INVALID, catalog.AddressNotCanonical.With(address, fmt.Sprintf("%q", ip)))
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.s.Nodes)) {
 		for _, a := range d.s.Nodes[id].Addresses {
 			if a.Host == address {
-				return nil, refuse(pb.Code_CODE_REFUSED, "%s is an address of node %s: choose one that no node has", address, d.nodeName(id))
+				return nil, refuse(pb.Code_CODE_REFUSED, catalog.AddressOfNode.With(address, d.nodeName(id)))
 			}
 		}
 	}
@@ -105,12 +107,11 @@ func (d *Database) networkFor(address string) (*pb.Network, *pb.Result) {
 			continue
 		}
 		if n.Role == pb.NetworkRole_NETWORK_ROLE_NONE {
-			return nil, refuse(pb.Code_CODE_REFUSED, "%s is on %s, which the cluster does not use (its role is none): "+
-				"choose an address on another network, or set the role with `clusterctl network set`", address, n.Name)
+			return nil, refuse(pb.Code_CODE_REFUSED, catalog.AddressOnUnusedNetwork.With(address, n.Name))
 		}
 		return n, nil
 	}
-	return nil, refuse(pb.Code_CODE_REFUSED, "%s is on none of the networks of the cluster, which are %v", address, subnets)
+	return nil, refuse(pb.Code_CODE_REFUSED, catalog.AddressOnNoNetwork.With(address, subnets))
 }
 
 // firstOwner chooses the initial owner of the cluster address: the proposing node if it is eligible, else any
@@ -145,35 +146,35 @@ func onNetworkOf(s *pb.State, g *pb.Group, node uint64) bool {
 
 // addressLostBy returns why the owner of the address of the cluster, which is up and has released
 // it, cannot hold it, or an empty string.
-func addressLostBy(s *pb.State, g *pb.Group, owner *pb.Node) string {
+func addressLostBy(s *pb.State, g *pb.Group, owner *pb.Node) message.Text {
 	state := g.Status.GetState()
 	gone := state == pb.GroupState_GROUP_STATE_FAILED || state == pb.GroupState_GROUP_STATE_OFFLINE && draining(owner)
 	if owner.State != pb.NodeState_NODE_STATE_UP || !gone || g.Status.GetEpoch() != g.Epoch {
-		return ""
+		return message.Text{}
 	}
-	if why := addressUnfit(s, g, owner.Id); why != "" {
-		return owner.Name + " cannot hold it: " + why
+	if why := addressUnfit(s, g, owner.Id); !why.IsZero() {
+		return catalog.NodeCannotHoldAddress.With(owner.Name, why)
 	}
-	return ""
+	return message.Text{}
 }
 
 // addressUnfit returns why a node cannot hold the address of the cluster, or an empty string.
-func addressUnfit(s *pb.State, g *pb.Group, node uint64) string {
-	if why := addressUnreachable(s, g, node); why != "" || !releasesAddress(s, g, node) {
+func addressUnfit(s *pb.State, g *pb.Group, node uint64) message.Text {
+	if why := addressUnreachable(s, g, node); !why.IsZero() || !releasesAddress(s, g, node) {
 		return why
 	}
-	return beingDrained
+	return catalog.NodeBeingDrained.With()
 }
 
 // addressUnreachable is like addressUnfit, but ignores drains.
-func addressUnreachable(s *pb.State, g *pb.Group, node uint64) string {
+func addressUnreachable(s *pb.State, g *pb.Group, node uint64) message.Text {
 	switch {
 	case !onNetworkOf(s, g, node):
-		return "it has no address on the network of " + g.Address
+		return catalog.NoAddressOnNetwork.With(g.Address)
 	case cutOff(s, subnetOf(s, g), node):
-		return "no other node reaches it on the network of " + g.Address
+		return catalog.UnreachedOnNetwork.With(g.Address)
 	}
-	return ""
+	return message.Text{}
 }
 
 // cutOff reports whether only this node has lost a network: all other nodes on it report the node as
@@ -205,24 +206,24 @@ func addressActions(s *pb.State, h *Holdings, l Local) []Action {
 	}
 	g := s.Groups[ClusterGroup]
 	mine := g != nil && g.Owner == l.Node
-	unfit := ""
+	unfit := message.Text{}
 	if mine {
 		unfit = addressUnfit(s, g, l.Node)
 	}
 	for _, held := range l.Addresses {
-		if !mine || held != g.Address || unfit != "" {
+		if !mine || held != g.Address || !unfit.IsZero() {
 			return []Action{DropAddress{Address: held}}
 		}
 	}
 	switch {
 	case !mine:
 		return nil
-	case unfit == beingDrained:
+	case unfit.String() == beingDrained:
 		return report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, unfit)
-	case unfit != "":
+	case !unfit.IsZero():
 		return report(l, g, pb.GroupState_GROUP_STATE_FAILED, unfit)
 	case len(l.Addresses) > 0:
-		return report(l, g, pb.GroupState_GROUP_STATE_ONLINE, "")
+		return report(l, g, pb.GroupState_GROUP_STATE_ONLINE, message.Text{})
 	case !l.Lease || inRestartDelay(l, g):
 		return nil
 	}

@@ -77,7 +77,7 @@ func TestAddressFailsOverWhenTheLeaseExpires(t *testing.T) {
 	if d.State().Nodes[1].Fence.DoneMs != 0 {
 		t.Fatal("the node is fully fenced, want only its lease expired")
 	}
-	if reason := (placing{s: d.State()}).needsOwnerBecause(d.State().Groups[ClusterGroup]); reason == "" {
+	if reason := (placing{s: d.State()}).needsOwnerBecause(d.State().Groups[ClusterGroup]).String(); reason == "" {
 		t.Fatal("the controller does not fail the address over")
 	}
 	d.must(move(d, 2))
@@ -134,12 +134,12 @@ func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 	if acts := addressActions(d.State(), d.Holdings(), Local{Node: 1, Lease: true, WallMS: 1000 + restartDelay}); len(acts) != 1 {
 		t.Fatalf("actions after the retry delay = %v, want one", acts)
 	}
-	if reason := (placing{s: d.State()}).needsOwnerBecause(d.State().Groups[ClusterGroup]); reason != "" {
+	if reason := (placing{s: d.State()}).needsOwnerBecause(d.State().Groups[ClusterGroup]).String(); reason != "" {
 		t.Fatalf("the address fails over (%s), want it to stay", reason) // another node would meet the same conflict
 	}
 	// The address does move if its owner is no longer on that network.
 	d.State().Nodes[1].Addresses = d.State().Nodes[1].Addresses[:1]
-	if reason := (placing{s: d.State()}).needsOwnerBecause(d.State().Groups[ClusterGroup]); reason == "" {
+	if reason := (placing{s: d.State()}).needsOwnerBecause(d.State().Groups[ClusterGroup]).String(); reason == "" {
 		t.Fatal("the address stays on a node that is not on its network")
 	}
 }

@@ -1,11 +1,12 @@
 package cluster
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 const (
@@ -19,14 +20,14 @@ const (
 // startsAfter returns which group must run before this one starts, or an empty string. A group does
 // not wait for one that is off, that failed to start and cannot move to another node, or that is on
 // a LUN which no node reaches.
-func startsAfter(s *pb.State, g *pb.Group) string {
+func startsAfter(s *pb.State, g *pb.Group) message.Text {
 	for _, name := range g.Policy.GetAfter() {
 		if o := s.Groups[name]; o.GetDesire() == pb.Desire_DESIRE_STARTED && o.Restarts <= maxRestarts && !runs(s, o) &&
 			!onLostLUN(s, o) {
-			return fmt.Sprintf("it starts after %s, which is not running yet", name)
+			return catalog.StartsAfterOther.With(name)
 		}
 	}
-	return ""
+	return message.Text{}
 }
 
 // runs reports whether a group is online on its owner.
@@ -52,23 +53,22 @@ func inStartDelay(s *pb.State, l Local, g *pb.Group) bool {
 func (d *Database) checkAfter(g *pb.Group, p *pb.GroupPolicy) error {
 	switch {
 	case len(p.After) > maxAfter:
-		return fmt.Errorf("%s can start after at most %d other groups, not after %d", g.Name, maxAfter, len(p.After))
+		return catalog.TooManyPredecessors.Err(g.Name, maxAfter, len(p.After))
 	case p.AfterDelayMs < 0 || p.AfterDelayMs > maxAfterDelay.Milliseconds():
-		return fmt.Errorf("the delay after the other groups have started is at most %v, not %v",
-			maxAfterDelay, time.Duration(p.AfterDelayMs)*time.Millisecond)
+		return catalog.StartDelayTooLong.Err(maxAfterDelay, time.Duration(p.AfterDelayMs)*time.Millisecond)
 	case p.AfterDelayMs > 0 && len(p.After) == 0:
-		return fmt.Errorf("%s starts after no other group, so a delay has no effect: name the groups with --after", g.Name)
+		return catalog.DelayWithoutPredecessor.Err(g.Name)
 	}
 	for _, name := range p.After {
 		switch o := d.s.Groups[name]; {
 		case o == nil:
-			return fmt.Errorf("there is no group %q to start after", name)
+			return catalog.NoSuchPredecessor.Err(name)
 		case o.Type == TypeCluster:
-			return fmt.Errorf("%s is the cluster itself: no group can start after it", name)
+			return catalog.PredecessorIsCluster.Err(name)
 		case name == g.Name:
-			return fmt.Errorf("%s cannot start after itself", name)
+			return catalog.StartsAfterItself.Err(name)
 		case d.waitsFor(o, g.Name, map[string]bool{}):
-			return fmt.Errorf("%s already starts after %s, so neither would start", name, g.Name)
+			return catalog.StartOrderCycle.Err(name, g.Name)
 		}
 	}
 	return nil

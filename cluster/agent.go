@@ -9,6 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // PathLost is the state, in the database, of a volume on a node that has lost its
@@ -47,6 +50,8 @@ type LocalVolume struct {
 	Holders map[uint64]uint64
 	// Unmap is set only on the coordinator.
 	Unmap LocalUnmap
+	// CodedReason is Reason with its code.
+	CodedReason message.Text
 }
 
 // LocalMachine is a VM's process on this node.
@@ -248,6 +253,8 @@ type (
 		Act   pb.WatchAct
 		To    uint64
 		Why   string
+		// CodedWhy is Why with its code.
+		CodedWhy message.Text
 	}
 	// CancelMove cancels a migration. With Yield it aborts only the current attempt and requeues the
 	// migration. Backup is then the backup job that it yields to, or 0 if only its target was prepared.
@@ -521,7 +528,11 @@ func reportVolume(s *pb.State, me *pb.Node, l Local, v *pb.Volume, have LocalVol
 	held := nodesBlocking(s, v, l, have)
 	if st.GetState() != have.State || st.GetReason() != have.Reason || st.GetNodeEpoch() != me.Epoch || st.GetUnopened() ||
 		!proto.Equal(st.GetPauses(), have.Pauses) || !sameHeldUp(st.GetHeldUp(), held) {
-		rep.Status, worth = &pb.VolumeStatus{State: have.State, Reason: have.Reason, Pauses: have.Pauses, HeldUp: held}, true
+		reason := have.CodedReason.Or(have.Reason)
+		rep.Status, worth = &pb.VolumeStatus{
+			State: have.State, Reason: reason.String(), CodedReason: messagepb.Of(reason), Pauses: have.Pauses,
+			HeldUp: held,
+		}, true
 	}
 	if reportsSpace(s, v, l, have) {
 		if v.ReadyEpoch < v.Epoch && have.Epoch == v.Epoch {
@@ -580,31 +591,32 @@ func actionsWhenOff(s *pb.State, l Local, g *pb.Group) []Action {
 	mine := g.Status.GetNode() == l.Node && g.Status.GetEpoch() == g.Epoch
 	var out []Action
 	if g.Migration != nil {
-		out = append(out, endMove(g, "the VM is gone"))
+		out = append(out, endMove(g, catalog.VMGone.With()))
 	}
 	if g.Saving != nil {
-		return append(out, endSave(g, "the VM is gone")) // cancel the save before the VM is restarted
+		return append(out, endSave(g, catalog.VMGone.With())) // cancel the save before the VM is restarted
 	}
 	if g.Desire != pb.Desire_DESIRE_STARTED || g.Saved.GetTo() != 0 {
-		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, "")...)
+		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, message.Text{})...)
 	}
 	if mine && g.Saved == nil && g.Type != TypeRole &&
 		(g.Status.State == pb.GroupState_GROUP_STATE_ONLINE || g.Status.State == pb.GroupState_GROUP_STATE_PAUSED) {
 		if l.ShutDown[g.Name] && Has(s, MachineFormat) == nil {
 			return append(out, ReportShutdown{Group: g.Name, Epoch: g.Epoch})
 		}
-		return append(out, report(l, g, pb.GroupState_GROUP_STATE_FAILED, "its process ended")...)
+		return append(out, report(l, g, pb.GroupState_GROUP_STATE_FAILED, catalog.ProcessEnded.With())...)
 	}
 	if drained(s.Nodes[l.Node]) {
-		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, StartHeld(s, g))...) // another node may run it
+		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, CodedStartHeld(s, g))...) // another node may run it
 	}
 	if me := s.Nodes[l.Node]; g.Type == TypeVM && hasKVM(me) && factsOutdated(me, l) {
 		return out // the node may have rebooted without KVM
 	}
 	if !inRestartDelay(l, g) && (placing{s: s, wallMS: l.WallMS}).startsWithKVMElsewhere(g) {
-		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, "it starts on a node with KVM")...)
+		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, catalog.StartsOnKVM.With())...)
 	}
-	if !l.Lease || !volumesUsable(l, g) || inRestartDelay(l, g) || inStartDelay(s, l, g) || StartHeld(s, g) != "" || retryWaitsForBackup(g) {
+	if !l.Lease || !volumesUsable(l, g) || inRestartDelay(l, g) || inStartDelay(s, l, g) || !CodedStartHeld(s, g).IsZero() ||
+		retryWaitsForBackup(g) {
 		return out
 	}
 	return append(out, StartMachine{Group: g.Name, Epoch: g.Epoch, NodeEpoch: l.KeeperEpoch, Saved: g.Saved.GetId()})
@@ -626,7 +638,7 @@ func reportEnding(l Local, g *pb.Group) []Action {
 	if g.Desire == pb.Desire_DESIRE_STOPPED {
 		state = pb.GroupState_GROUP_STATE_STOPPING
 	}
-	return report(l, g, state, "its process was killed, and the kernel still waits for its disk")
+	return report(l, g, state, catalog.KilledWaitsForDisk.With())
 }
 
 // actionsWhenRunning returns the actions for a VM that this node owns and that has a process.
@@ -644,17 +656,18 @@ func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves
 		return nil
 	}
 	if g.Desire == pb.Desire_DESIRE_STOPPED {
-		return append(report(l, g, pb.GroupState_GROUP_STATE_STOPPING, ""), StopMachine{Group: g.Name, Hard: g.HardStop})
+		return append(report(l, g, pb.GroupState_GROUP_STATE_STOPPING, message.Text{}), StopMachine{Group: g.Name, Hard: g.HardStop})
 	}
 	switch {
 	case m.Hung:
-		return append(report(l, g, pb.GroupState_GROUP_STATE_PAUSED, "QEMU does not answer"), moves.watched(g, m)...)
+		return append(report(l, g, pb.GroupState_GROUP_STATE_PAUSED, catalog.QEMUDoesNotAnswer.With()), moves.watched(g, m)...)
 	case !m.Running && m.Paused == "io-error" && fullVolume(s, g) != "":
-		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, fullVolume(s, g)+" is full") // the VM resumes when there is free space
-	case !m.Running && m.Paused == "io-error" && fillTrouble(g) != "":
+		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED,
+			catalog.VolumeIsFull.With(fullVolume(s, g))) // the VM resumes when there is free space
+	case !m.Running && m.Paused == "io-error" && !fillTrouble(g).IsZero():
 		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, fillTrouble(g)) // the VM resumes when the copy does
 	case !m.Running && m.Paused == "io-error":
-		out := report(l, g, pb.GroupState_GROUP_STATE_PAUSED, "its disk failed")
+		out := report(l, g, pb.GroupState_GROUP_STATE_PAUSED, catalog.DiskHasFailed.With())
 		if volumesUsable(l, g) {
 			out = append(out, ResumeMachine{Group: g.Name})
 		}
@@ -667,9 +680,9 @@ func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves
 	if v := s.Volumes[volumeWhere(g, func(name string) bool { return NobodyReaches(s, s.Volumes[name]) })]; v != nil {
 		// The vCPUs run until the guest needs its disk. The VM continues when the LUN is back.
 		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED,
-			fmt.Sprintf("it waits for %s: no node reaches the LUN%s", v.Name, withReason(v.Status[l.Node].GetReason())))
+			catalog.WaitsForLUN.With(v.Name, withReason(v.Status[l.Node].GetCodedReason().Text(v.Status[l.Node].GetReason()))))
 	}
-	out := report(l, g, pb.GroupState_GROUP_STATE_ONLINE, "")
+	out := report(l, g, pb.GroupState_GROUP_STATE_ONLINE, message.Text{})
 	if g.Migration != nil && len(out) == 0 {
 		out = append(out, moves.move(g)...)
 	}
@@ -736,17 +749,23 @@ func (v *migrationPlanner) turn(g *pb.Group) []Action {
 	}
 }
 
-func endMove(g *pb.Group, reason string) Action {
+func endMove(g *pb.Group, reason message.Text) Action {
 	return Report{
 		What: "move/" + g.Name, Command: &pb.Command{
-			Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: g.Name, Id: g.Migration.Id, Reason: reason}},
+			Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{
+				Group: g.Name, Id: g.Migration.Id, Reason: reason.String(),
+				CodedReason: messagepb.Of(reason),
+			}},
 		},
 	}
 }
 
-func report(l Local, g *pb.Group, state pb.GroupState, detail string) []Action {
+func report(l Local, g *pb.Group, state pb.GroupState, detail message.Text) []Action {
 	m, here := l.Machines[g.Name]
-	now := &pb.GroupStatus{State: state, Node: l.Node, Epoch: g.Epoch, Detail: detail, CpuModel: m.CPUModel, CpuFrom: m.CPUFrom}
+	now := &pb.GroupStatus{
+		State: state, Node: l.Node, Epoch: g.Epoch, Detail: detail.String(), CodedDetail: messagepb.Of(detail),
+		CpuModel: m.CPUModel, CpuFrom: m.CPUFrom,
+	}
 	if here && (len(m.Networks)+len(m.Hardware) > 0 || g.Cards != nil) {
 		now.Cards = &pb.Cards{Networks: m.Networks, Hardware: m.Hardware}
 	}
@@ -754,9 +773,9 @@ func report(l Local, g *pb.Group, state pb.GroupState, detail string) []Action {
 		now.Resources = m.Role.Resources
 	}
 	now.Size, now.Next = localSize(l, g)
-	if was := g.Status; !here && state == pb.GroupState_GROUP_STATE_OFFLINE && detail == "" && was.GetState() == state &&
+	if was := g.Status; !here && state == pb.GroupState_GROUP_STATE_OFFLINE && detail.IsZero() && was.GetState() == state &&
 		was.Node == l.Node && was.Epoch == g.Epoch && was.Ending != pb.Ending_ENDING_UNKNOWN {
-		now.Ending, now.Detail = was.Ending, was.Detail // this is still the previous exit
+		now.Ending, now.Detail, now.CodedDetail = was.Ending, was.Detail, was.CodedDetail // this is still the previous exit
 	}
 	if was := g.Status; (m.Role == nil || sameResources(was.GetResources(), now.Resources)) && was.GetState() == state &&
 		was.GetNode() == l.Node && was.GetEpoch() == g.Epoch && was.GetDetail() == now.Detail &&

@@ -1,13 +1,13 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"unicode"
 	"unicode/utf8"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/resources"
 )
 
@@ -20,11 +20,11 @@ const maxTagBytes = 256
 // checkOneLine refuses text that would break a table or a log, or control a terminal.
 func checkOneLine(text string) error {
 	if !utf8.ValidString(text) {
-		return errors.New("it is not UTF-8")
+		return catalog.NotUTF8.Err()
 	}
 	for _, r := range text {
 		if unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control) {
-			return fmt.Errorf("it contains the control character or line break %U: remove that", r)
+			return catalog.ControlCharacter.Err(fmt.Sprintf("%U", r))
 		}
 	}
 	return nil
@@ -34,10 +34,10 @@ func checkOneLine(text string) error {
 func CheckTags(tags ...string) error {
 	for _, tag := range tags {
 		if len(tag) > maxTagBytes {
-			return fmt.Errorf("the tag %.40q... has %d bytes: shorten it to %d", tag, len(tag), maxTagBytes)
+			return catalog.TagTooLong.Err(fmt.Sprintf("%.40q", tag), len(tag), maxTagBytes)
 		}
 		if err := checkOneLine(tag); err != nil {
-			return fmt.Errorf("%q cannot be a tag: %w", tag, err)
+			return catalog.TagInvalid.Err(tag, err)
 		}
 	}
 	return nil
@@ -65,9 +65,9 @@ func (d *Database) groupTags(k *pb.GroupTags) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case !slices.Equal(g.Tags, k.Before):
-		return refuse(pb.Code_CODE_STALE, "the tags of %s have changed", g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.TagsChanged.With(g.Name))
 	}
 	g.Tags = k.Tags
 	return ok()
@@ -77,9 +77,9 @@ func (d *Database) groupGuest(k *pb.GroupGuest) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case g.Epoch != k.Epoch:
-		return stale("group "+g.Name, g.Epoch, k.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	}
 	g.Guest = k.Guest
 	return ok()

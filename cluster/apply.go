@@ -1,6 +1,9 @@
 package cluster
 
-import pb "quorate/cluster/clusterpb"
+import (
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+)
 
 // appliers has one function for each subject. Each applies the commands of its subject and returns nil for
 // all others. Every kind of command belongs to exactly one subject.
@@ -39,7 +42,7 @@ func (d *Database) apply(c *pb.Command) *pb.Result {
 			return res
 		}
 	}
-	return refuse(pb.Code_CODE_INVALID, "command %d has no kind", c.Id)
+	return refuse(pb.Code_CODE_INVALID, catalog.CommandWithoutKind.With(c.Id))
 }
 
 // applyNode applies commands about nodes: members, fences, power, and their reports.
@@ -265,8 +268,7 @@ func (d *Database) applyCluster(c *pb.Command) *pb.Result {
 	case *pb.Command_NetworkSet:
 		return d.networkSet(c, k.NetworkSet)
 	case *pb.Command_Note:
-		d.event(c, k.Note.Level, k.Note.Kind, k.Note.Subject, "%s", k.Note.Text)
-		return ok()
+		return d.note(c, k.Note)
 	}
 	return nil
 }

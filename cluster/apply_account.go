@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"maps"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -47,35 +48,33 @@ func (d *Database) applyAccount(c *pb.Command) *pb.Result {
 func (d *Database) accountAdd(c *pb.Command, k *pb.AccountAdd) *pb.Result {
 	a := proto.CloneOf(k.Account)
 	if len(a.GetStamp()) != StampSize || a.PasswordHash == "" || a.Directory != "" {
-		return refuse(pb.Code_CODE_INVALID, "the command to add a local user is incomplete")
+		return refuse(pb.Code_CODE_INVALID, catalog.AccountCommandIncomplete.With())
 	}
 	if err := CanHaveRole(d.s, pb.UserRole_USER_ROLE_NONE); err != nil {
-		return refuse(pb.Code_CODE_REFUSED, "%v", err)
+		return refuse(pb.Code_CODE_REFUSED, message.OfError(err))
 	}
 	if !k.ByRoot && !hasLocalAdministrator(d.s, "") {
 		return refuseFirstAdministrator()
 	}
-	if err := CheckLabel(d.s, "user", a.Name); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	if err := CodedCheckLabel(d.s, catalog.NounUser.With(), a.Name); err != nil {
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if other := AccountNamed(d.s, a.Name); other != nil {
-		return refuse(pb.Code_CODE_REFUSED, "a user named %s already exists: change it with `clusterctl user set`", other.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.UserExists.With(other.Name))
 	}
 	for _, other := range d.trust().Administrators {
 		if other.RevokedMs == 0 && resources.SameLabel(other.User, a.Name) {
-			return refuse(pb.Code_CODE_REFUSED, "%s is a user with an access file: choose another name, or have root on a node run "+
-				"`clusterctl user revoke` first", other.User)
+			return refuse(pb.Code_CODE_REFUSED, catalog.UserHasAccessFile.With(other.User))
 		}
 	}
 	if a.Grants = withGrants(nil, a.Grants); len(a.Grants) > maxGrants {
 		return refuseTooManyGrants(a.Name)
 	}
 	if len(d.accountsWhere(func(a *pb.Account) bool { return a.Directory == "" })) >= maxAccounts {
-		return refuse(pb.Code_CODE_REFUSED, "there are %d local users, which is the limit: remove some with `clusterctl user remove`",
-			maxAccounts)
+		return refuse(pb.Code_CODE_REFUSED, catalog.TooManyUsers.With(maxAccounts))
 	}
 	d.storeAccount(c, a)
-	d.event(c, Info, "user-added", a.Name, "the local user %s was added with the role %s", a.Name, GrantsText(a.Grants))
+	d.event(c, a.Name, catalog.UserAdded.With(a.Name, CodedGrantsText(a.Grants)))
 	return ok()
 }
 
@@ -98,21 +97,19 @@ func (d *Database) accountsWhere(matches func(*pb.Account) bool) (out []*pb.Acco
 }
 
 func refuseFirstAdministrator() *pb.Result {
-	return refuse(pb.Code_CODE_REFUSED, "only root on a node can set up the first local administrator: "+
-		"run `clusterctl user add NAME --role admin --ask-password` there")
+	return refuse(pb.Code_CODE_REFUSED, catalog.FirstAdministratorNeedsRoot.With())
 }
 
 func refuseLastAdministrator(name string) *pb.Result {
-	return refuse(pb.Code_CODE_REFUSED, "%s is the last local administrator: add another one first, or do this as root on a node", name)
+	return refuse(pb.Code_CODE_REFUSED, catalog.LastAdministrator.With(name))
 }
 
 func refuseTooManyGrants(name string) *pb.Result {
-	return refuse(pb.Code_CODE_INVALID, "%s would have roles for more than %d tags: give the VMs a common tag", name, maxGrants)
+	return refuse(pb.Code_CODE_INVALID, catalog.TooManyTagRoles.With(name, maxGrants))
 }
 
 func refuseUnknownAccount(name string) *pb.Result {
-	return refuse(pb.Code_CODE_NOT_FOUND, "there is no user %q who signs in with a password or through a directory: "+
-		"see `clusterctl user list`", name)
+	return refuse(pb.Code_CODE_NOT_FOUND, catalog.NoSuchAccount.With(name))
 }
 
 func (d *Database) accountSet(c *pb.Command, k *pb.AccountSet) *pb.Result {
@@ -121,11 +118,10 @@ func (d *Database) accountSet(c *pb.Command, k *pb.AccountSet) *pb.Result {
 	case old == nil:
 		return refuseUnknownAccount(k.Name)
 	case len(k.IfStamp) > 0 && !bytes.Equal(k.IfStamp, old.Stamp):
-		return refuse(pb.Code_CODE_REFUSED, "the user %s was changed meanwhile: sign in again", old.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.UserChanged.With(old.Name))
 	case old.Directory != "" && (len(k.Grants) > 0 || k.OnlyTheseGrants || k.PasswordHash != "" ||
 		FormatOf(d.s) < SignInFormat && (k.SecondFactor != nil || k.RemoveSecondFactor)):
-		return refuse(pb.Code_CODE_REFUSED, "the password and the groups of %s are managed in the directory %s: "+
-			"root on a node gives roles to groups with `clusterctl directory grant`", old.Name, old.Directory)
+		return refuse(pb.Code_CODE_REFUSED, catalog.UserManagedInDirectory.With(old.Name, old.Directory))
 	}
 	a, changes := changedAccount(old, k)
 	switch {
@@ -145,36 +141,40 @@ func (d *Database) accountSet(c *pb.Command, k *pb.AccountSet) *pb.Result {
 		mustSignInAgain(d.s, a, old.Grants, a.Grants) {
 		d.signOut(a, k.KeepCertificate)
 	}
-	d.event(c, Info, "user-set", a.Name, "the user %s %s", a.Name, strings.Join(changes, ", and "))
+	d.event(c, a.Name, catalog.UserSet.With(a.Name, message.Join(changes, ", and ")))
 	return ok()
 }
 
 // changedAccount returns a changed copy of an account, and a description of each change.
-func changedAccount(old *pb.Account, k *pb.AccountSet) (a *pb.Account, changes []string) {
+func changedAccount(old *pb.Account, k *pb.AccountSet) (a *pb.Account, changes []message.Text) {
 	a = proto.CloneOf(old)
 	if k.OnlyTheseGrants {
 		a.Grants = nil
 	}
 	if a.Grants = withGrants(a.Grants, k.Grants); GrantsText(a.Grants) != GrantsText(old.Grants) {
-		changes = append(changes, "now has the role "+GrantsText(a.Grants))
+		changes = append(changes, catalog.ChangeOfRole.With(CodedGrantsText(a.Grants)))
 	}
 	if k.PasswordHash != "" {
-		a.PasswordHash, changes = k.PasswordHash, append(changes, "has a new password")
+		a.PasswordHash, changes = k.PasswordHash, append(changes, catalog.ChangeOfPassword.With())
 	}
 	if k.SecondFactor != nil {
-		a.SecondFactor, changes = proto.CloneOf(k.SecondFactor), append(changes, "has a new second factor")
+		a.SecondFactor, changes = proto.CloneOf(k.SecondFactor), append(changes, catalog.ChangeOfSecondFactor.With())
 	} else if k.RemoveSecondFactor && a.SecondFactor != nil {
-		a.SecondFactor, changes = nil, append(changes, "no longer has a second factor")
+		a.SecondFactor, changes = nil, append(changes, catalog.RemovalOfSecondFactor.With())
 	}
 	if k.Unlock && a.WrongCodes > 0 {
-		changes = append(changes, "is unlocked")
+		changes = append(changes, catalog.ChangeUnlocked.With())
 	}
 	if k.Unlock || k.SecondFactor != nil || k.RemoveSecondFactor {
 		a.WrongCodes = 0
 	}
 	if k.Disabled != nil && *k.Disabled != a.Disabled {
 		a.Disabled = *k.Disabled
-		changes = append(changes, map[bool]string{true: "is disabled", false: "is enabled"}[a.Disabled])
+		change := catalog.ChangeEnabled.With()
+		if a.Disabled {
+			change = catalog.ChangeDisabled.With()
+		}
+		changes = append(changes, change)
 	}
 	return a, changes
 }
@@ -204,14 +204,14 @@ func (d *Database) accountRemove(c *pb.Command, k *pb.AccountRemove) *pb.Result 
 		return refuseLastAdministrator(a.Name)
 	}
 	d.deleteAccount(a)
-	d.event(c, Info, "user-removed", a.Name, "the user %s was removed", a.Name)
+	d.event(c, a.Name, catalog.UserRemoved.With(a.Name))
 	return ok()
 }
 
 func (d *Database) accountSignIn(c *pb.Command, k *pb.AccountSignIn) *pb.Result {
 	in := k.Account
 	if len(in.GetStamp()) != StampSize {
-		return refuse(pb.Code_CODE_INVALID, "the command to record a sign-in is incomplete")
+		return refuse(pb.Code_CODE_INVALID, catalog.SignInCommandIncomplete.With())
 	}
 	var res *pb.Result
 	if in.Directory == "" {
@@ -238,7 +238,7 @@ func (d *Database) accountSignIn(c *pb.Command, k *pb.AccountSignIn) *pb.Result 
 func (d *Database) useCode(c *pb.Command, k *pb.AccountSignIn) *pb.Result {
 	a := d.s.Accounts[k.Account.Name]
 	if a == nil || a.Disabled || !bytes.Equal(a.Stamp, k.Account.Stamp) {
-		return refuse(pb.Code_CODE_STALE, "the user %s was changed during the sign-in", k.Account.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.UserChangedInSignIn.With(k.Account.Name))
 	}
 	factor := a.SecondFactor
 	if factor == nil {
@@ -248,11 +248,11 @@ func (d *Database) useCode(c *pb.Command, k *pb.AccountSignIn) *pb.Result {
 	switch {
 	case at >= 0:
 		factor.RecoveryCodes = slices.Delete(factor.RecoveryCodes, at, at+1)
-		d.event(c, Warning, "recovery-code-used", a.Name, "%s signed in with a recovery code, and has %d left", a.Name, len(factor.RecoveryCodes))
+		d.event(c, a.Name, catalog.RecoveryCodeUsed.With(a.Name, len(factor.RecoveryCodes)))
 	case k.TotpStep > factor.UsedStep && a.WrongCodes < MaxWrongCodes:
 		factor.UsedStep = k.TotpStep
 	default:
-		return refuse(pb.Code_CODE_REFUSED, "the code was already used")
+		return refuse(pb.Code_CODE_REFUSED, catalog.CodeAlreadyUsed.With())
 	}
 	a.WrongCodes = 0
 	return nil
@@ -265,8 +265,7 @@ func (d *Database) accountWrongCodes(c *pb.Command, k *pb.AccountWrongCodes) *pb
 	}
 	a.WrongCodes += min(k.Count, MaxWrongCodes-a.WrongCodes)
 	if a.WrongCodes == MaxWrongCodes {
-		d.event(c, Warning, "user-locked", a.Name, "the second factor of %s is locked after %d wrong codes in a row, so somebody else "+
-			"may know the password: have it changed, and run `clusterctl user set NAME --unlock`", a.Name, MaxWrongCodes)
+		d.event(c, a.Name, catalog.UserLocked.With(a.Name, MaxWrongCodes))
 	}
 	return ok()
 }

@@ -3,9 +3,10 @@ package cluster
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // applyAffinity applies commands about rules.
@@ -23,11 +24,11 @@ func (d *Database) applyAffinity(c *pb.Command) *pb.Result {
 func (d *Database) affinitySet(c *pb.Command, k *pb.AffinitySet) *pb.Result {
 	a := k.Affinity
 	if a == nil {
-		return refuse(pb.Code_CODE_INVALID, "the command to set a rule contains no rule")
+		return refuse(pb.Code_CODE_INVALID, catalog.RuleCommandEmpty.With())
 	}
 	if d.s.Affinities[a.Name] == nil {
-		if err := CheckNewLabel(d.s, "rule", a.Name, maps.Keys(d.s.Affinities)); err != nil {
-			return refuse(pb.Code_CODE_INVALID, "%v", err)
+		if err := CodedCheckNewLabel(d.s, catalog.NounRule.With(), a.Name, maps.Keys(d.s.Affinities)); err != nil {
+			return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 		}
 	}
 	slices.Sort(a.Groups)
@@ -35,18 +36,18 @@ func (d *Database) affinitySet(c *pb.Command, k *pb.AffinitySet) *pb.Result {
 	a.Node = 0
 	switch {
 	case a.Kind != pb.AffinityKind_AFFINITY_KIND_APART && a.Kind != pb.AffinityKind_AFFINITY_KIND_TOGETHER:
-		return refuse(pb.Code_CODE_INVALID, "rule %s must be either apart or together", a.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.RuleKindMissing.With(a.Name))
 	case len(a.Groups) < 2:
-		return refuse(pb.Code_CODE_INVALID, "rule %s needs at least two groups", a.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.RuleNeedsTwoGroups.With(a.Name))
 	case len(a.Groups) > maxRuleGroups:
-		return refuse(pb.Code_CODE_INVALID, "rule %s has %d groups, and the limit is %d", a.Name, len(a.Groups), maxRuleGroups)
+		return refuse(pb.Code_CODE_INVALID, catalog.RuleTooLarge.With(a.Name, len(a.Groups), maxRuleGroups))
 	case len(d.s.Affinities) >= maxRules && d.s.Affinities[a.Name] == nil:
-		return refuse(pb.Code_CODE_REFUSED, "there are already %d rules, which is the limit: remove one with `clusterctl rule remove`", maxRules)
+		return refuse(pb.Code_CODE_REFUSED, catalog.TooManyRules.With(maxRules))
 	}
 	for _, name := range a.Groups {
 		switch g := d.s.Groups[name]; {
 		case g == nil:
-			return notFound("group", name)
+			return notFound(catalog.NoSuchGroup.With(name))
 		case g.Type == TypeCluster:
 			return refuseCluster(g)
 		}
@@ -60,7 +61,7 @@ func (d *Database) affinitySet(c *pb.Command, k *pb.AffinitySet) *pb.Result {
 		d.s.Affinities = map[string]*pb.Affinity{}
 	}
 	d.s.Affinities[a.Name] = a
-	d.event(c, Info, "rule-set", a.Name, "rule %s: %s", a.Name, DescribeAffinity(a))
+	d.event(c, a.Name, catalog.RuleSet.With(a.Name, CodedDescribeAffinity(a)))
 	return ok()
 }
 
@@ -70,8 +71,7 @@ func (d *Database) refuseViolatedApart(a *pb.Affinity) *pb.Result {
 	for _, name := range a.Groups {
 		for _, node := range d.nodesOf(d.s.Groups[name]) {
 			if other := there[node]; other != "" {
-				return refuse(pb.Code_CODE_REFUSED,
-					"%s and %s both run on %s, or are moving there: move one of them first with `clusterctl live-migrate`", other, name, d.nodeName(node))
+				return refuse(pb.Code_CODE_REFUSED, catalog.RuleAlreadyBroken.With(other, name, d.nodeName(node)))
 			}
 			there[node] = name
 		}
@@ -81,10 +81,10 @@ func (d *Database) refuseViolatedApart(a *pb.Affinity) *pb.Result {
 
 func (d *Database) affinityRemove(c *pb.Command, k *pb.AffinityRemove) *pb.Result {
 	if d.s.Affinities[k.Name] == nil {
-		return notFound("rule", k.Name)
+		return notFound(catalog.NoSuchRule.With(k.Name))
 	}
 	delete(d.s.Affinities, k.Name)
-	d.event(c, Info, "rule-removed", k.Name, "rule %s was removed", k.Name)
+	d.event(c, k.Name, catalog.RuleRemoved.With(k.Name))
 	return ok()
 }
 
@@ -102,13 +102,18 @@ func (d *Database) forgetAffinities(name string) {
 
 // DescribeAffinity returns the meaning of a rule in words.
 func DescribeAffinity(a *pb.Affinity) string {
+	return CodedDescribeAffinity(a).String()
+}
+
+// CodedDescribeAffinity is DescribeAffinity for texts with codes.
+func CodedDescribeAffinity(a *pb.Affinity) message.Text {
 	switch {
 	case together(a):
-		return strings.Join(a.Groups, ", ") + " must run on the same node"
+		return catalog.MustRunTogether.With(message.ListOf(a.Groups, ", "))
 	case a.Kind == pb.AffinityKind_AFFINITY_KIND_TOGETHER:
-		return strings.Join(a.Groups, ", ") + " should run on the same node"
+		return catalog.ShouldRunTogether.With(message.ListOf(a.Groups, ", "))
 	case a.Hard:
-		return strings.Join(a.Groups, ", ") + " must run on different nodes"
+		return catalog.MustRunApart.With(message.ListOf(a.Groups, ", "))
 	}
-	return strings.Join(a.Groups, ", ") + " should run on different nodes"
+	return catalog.ShouldRunApart.With(message.ListOf(a.Groups, ", "))
 }

@@ -8,8 +8,9 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
-	"quorate/internal/quantity"
 )
 
 const (
@@ -88,41 +89,41 @@ func (d *Database) queueBackup(c *pb.Command, g *pb.Group, target, schedule stri
 
 func (d *Database) backupRun(c *pb.Command, k *pb.BackupRun) *pb.Result {
 	if d.s.BackupTargets[k.Target] == nil {
-		return notFound("backup target", k.Target)
+		return notFound(catalog.NoSuchBackupTarget.With(k.Target))
 	}
 	for _, name := range k.Machines {
 		if g := d.s.Groups[name]; g == nil {
-			return notFound("group", name)
+			return notFound(catalog.NoSuchGroup.With(name))
 		} else if g.Type != TypeVM {
-			return refuse(pb.Code_CODE_REFUSED, "%s is not a VM: only VMs are backed up", name)
+			return refuse(pb.Code_CODE_REFUSED, catalog.BackupNeedsVM.With(name))
 		} else if d.getsNoBackups(g) {
-			return refuse(pb.Code_CODE_REFUSED, "%s is not backed up here: %s", name, StaleCopy(d.s, g))
+			return refuse(pb.Code_CODE_REFUSED, catalog.NotBackedUpHere.With(name, CodedStaleCopy(d.s, g)))
 		}
 	}
 	asked := &pb.BackupSchedule{Machines: k.Machines}
 	machines := d.groupsMatching(func(g *pb.Group) bool { return Covers(asked, g) && !d.getsNoBackups(g) })
 	if len(machines) == 0 {
-		return refuse(pb.Code_CODE_REFUSED, "the cluster has no VMs: make one highly available with `clusterctl vm add`")
+		return refuse(pb.Code_CODE_REFUSED, catalog.ClusterHasNoVMs.With())
 	}
 	for _, g := range machines {
 		d.queueBackup(c, g, k.Target, "")
 		firstFor(g, k.Target).NotBeforeMs = 0 // a job that waits after a failure would hold up the new one
 	}
-	d.event(c, Info, "backup-asked", k.Target, "a backup to %s was requested: %s", k.Target, someNames(machines))
+	d.event(c, k.Target, catalog.BackupAsked.With(k.Target, someNames(machines)))
 	return &pb.Result{Number: d.s.NextBackup}
 }
 
 // someNames lists the names of the first few groups, and the number of the others.
-func someNames(groups []*pb.Group) string {
+func someNames(groups []*pb.Group) message.Text {
 	const named = 5
 	var names []string
 	for _, g := range groups[:min(len(groups), named)] {
 		names = append(names, g.Name)
 	}
 	if len(groups) > named {
-		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(groups)-named)
+		return catalog.NamesAndMore.With(message.ListOf(names, ", "), len(groups)-named)
 	}
-	return strings.Join(names, ", ")
+	return message.Plain(strings.Join(names, ", "))
 }
 
 // backupSlot closes a schedule's current time slot and queues the jobs of the next. The command names the
@@ -131,9 +132,9 @@ func (d *Database) backupSlot(c *pb.Command, k *pb.BackupSlot) *pb.Result {
 	b := d.s.BackupSchedules[k.Schedule]
 	switch {
 	case b == nil:
-		return notFound("backup schedule", k.Schedule)
+		return notFound(catalog.NoSuchSchedule.With(k.Schedule))
 	case b.SinceMs != k.SinceMs || b.SlotMs != k.AfterMs:
-		return refuse(pb.Code_CODE_STALE, "the schedule %s has already advanced", b.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.ScheduleAdvanced.With(b.Name))
 	}
 	d.missBackups(c, b)
 	b.SlotMs, b.UntilMs = k.SlotMs, k.UntilMs
@@ -141,9 +142,8 @@ func (d *Database) backupSlot(c *pb.Command, k *pb.BackupSlot) *pb.Result {
 	switch {
 	case k.SlotMs == k.AfterMs || len(machines) == 0:
 	case k.UntilMs == 0:
-		d.event(c, Error, "backup-missed", b.Name,
-			"the schedule %s missed its backup of %s, because the cluster was not running at that time: %s",
-			b.Name, time.UnixMilli(k.SlotMs).UTC().Format("2006-01-02 15:04 MST"), someNames(machines))
+		d.event(c, b.Name,
+			catalog.BackupMissedClusterOff.With(b.Name, time.UnixMilli(k.SlotMs).UTC().Format("2006-01-02 15:04 MST"), someNames(machines)))
 	default:
 		for _, g := range machines {
 			d.queueBackup(c, g, b.Target, b.Name)
@@ -156,40 +156,40 @@ func (d *Database) backupSlot(c *pb.Command, k *pb.BackupSlot) *pb.Result {
 // slot.
 func (d *Database) missBackups(c *pb.Command, b *pb.BackupSchedule) {
 	var missed []*pb.Group
-	var first string
+	var first message.Text
 	for _, g := range d.withBackups() {
 		if j := findJob(g, func(j *pb.BackupJob) bool { return j.Schedule == b.Name && j.Attempts == 0 }); j != nil {
-			why := cmp.Or(BackupWaits(d.s, g), "it waited for other backups, or for its node")
+			why := cmp.Or(CodedBackupWaits(d.s, g), catalog.WaitedForBackups.With())
 			if FormatOf(d.s) >= IdentityFormat {
-				why = cmp.Or(BackupWaitsForPeer(d.s, g, j), why)
+				why = cmp.Or(CodedBackupWaitsForPeer(d.s, g, j), why)
 			}
-			d.endBackup(c, g, j, pb.BackupOutcome_BACKUP_OUTCOME_MISSED, "it did not begin in time: "+why)
-			missed, first = append(missed, g), cmp.Or(first, g.Name+": "+why)
+			d.endBackup(c, g, j, pb.BackupOutcome_BACKUP_OUTCOME_MISSED, catalog.DidNotBeginInTime.With(why))
+			missed, first = append(missed, g), cmp.Or(first, catalog.VMWithCause.With(g.Name, why))
 		}
 	}
 	if len(missed) > 0 {
-		d.event(c, Error, "backup-missed", b.Name, "backups of the schedule %s did not begin in time: %s (%s)", b.Name, someNames(missed), first)
+		d.event(c, b.Name, catalog.BackupMissed.With(b.Name, someNames(missed), first))
 	}
 }
 
 // endBackup moves a job to the list of finished jobs.
-func (d *Database) endBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, outcome pb.BackupOutcome, reason string) {
+func (d *Database) endBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, outcome pb.BackupOutcome, reason message.Text) {
 	b := g.Backups
 	b.Jobs = slices.DeleteFunc(b.Jobs, func(other *pb.BackupJob) bool { return other == j })
-	j.Machine, j.Outcome, j.Reason, j.EndedMs, j.NotBeforeMs = g.Name, outcome, reason, c.AtMs, 0
+	j.Machine, j.Outcome, j.Reason, j.CodedReason, j.EndedMs, j.NotBeforeMs = g.Name, outcome, reason.String(), d.coded(reason), c.AtMs, 0
 	d.s.EndedBackups = append(d.s.EndedBackups, j)
 	d.s.EndedBackups = d.s.EndedBackups[max(len(d.s.EndedBackups)-maxEndedBackups, 0):]
 	if outcome == pb.BackupOutcome_BACKUP_OUTCOME_FAILED || outcome == pb.BackupOutcome_BACKUP_OUTCOME_MISSED {
-		setFailed(g, j.Target, reason)
+		setFailed(g, j.Target, reason.String())
 	}
 }
 
 // cancelBackups ends some jobs of a VM, and returns how many. An attempt stays until its node has
 // cleaned up.
-func (d *Database) cancelBackups(c *pb.Command, g *pb.Group, why string, which func(*pb.BackupJob) bool) (count uint64) {
+func (d *Database) cancelBackups(c *pb.Command, g *pb.Group, why message.Text, which func(*pb.BackupJob) bool) (count uint64) {
 	for j := findJob(g, which); j != nil; j = findJob(g, which) {
 		if g.Backups.Attempt.GetJob() == j.Id {
-			interruptBackup(g, why)
+			d.interruptBackup(g, why)
 		}
 		d.endBackup(c, g, j, pb.BackupOutcome_BACKUP_OUTCOME_CANCELLED, why)
 		count++
@@ -199,12 +199,12 @@ func (d *Database) cancelBackups(c *pb.Command, g *pb.Group, why string, which f
 
 func (d *Database) backupCancel(c *pb.Command, k *pb.BackupCancel) *pb.Result {
 	if k.Machine != "" && d.s.Groups[k.Machine] == nil {
-		return notFound("group", k.Machine)
+		return notFound(catalog.NoSuchGroup.With(k.Machine))
 	}
 	var count uint64
 	var machines []*pb.Group
 	for _, g := range d.withBackups() {
-		n := d.cancelBackups(c, g, "it was cancelled by a user", func(j *pb.BackupJob) bool {
+		n := d.cancelBackups(c, g, catalog.CancelledByAUser.With(), func(j *pb.BackupJob) bool {
 			return (k.Machine == "" || k.Machine == g.Name) && (k.Job == 0 || k.Job == j.Id) && !IsReplicaTarget(j.Target)
 		})
 		if count += n; n > 0 {
@@ -212,9 +212,9 @@ func (d *Database) backupCancel(c *pb.Command, k *pb.BackupCancel) *pb.Result {
 		}
 	}
 	if count == 0 {
-		return refuse(pb.Code_CODE_REFUSED, "no such backup is queued or running: see `clusterctl backup jobs`")
+		return refuse(pb.Code_CODE_REFUSED, catalog.NoSuchBackup.With())
 	}
-	d.event(c, Info, "backup-cancelled", cmp.Or(k.Machine, d.s.Cluster.Name), "backups were cancelled: %s", someNames(machines))
+	d.event(c, cmp.Or(k.Machine, d.s.Cluster.Name), catalog.BackupCancelled.With(someNames(machines)))
 	return &pb.Result{Number: count}
 }
 
@@ -224,17 +224,17 @@ func (d *Database) backupBegin(c *pb.Command, k *pb.BackupBegin) *pb.Result {
 	j := BackupJobOf(g, k.Job)
 	switch {
 	case j == nil:
-		return refuse(pb.Code_CODE_REFUSED, "backup %d of %s has ended", k.Job, k.Machine)
+		return refuse(pb.Code_CODE_REFUSED, catalog.BackupHasEnded.With(k.Job, k.Machine))
 	case g.Epoch != k.Epoch:
-		return stale("group "+g.Name, g.Epoch, k.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	case j.Attempts != k.Attempts || g.Backups.Attempt != nil || k.Off != staysOff(d.s, g):
-		return refuse(pb.Code_CODE_STALE, "backup %d of %s has already advanced to another attempt", j.Id, g.Name)
-	case BackupWaits(d.s, g) != "":
-		return refuse(pb.Code_CODE_REFUSED, "the backup of %s waits: %s", g.Name, BackupWaits(d.s, g))
+		return refuse(pb.Code_CODE_STALE, catalog.BackupAttemptAdvanced.With(j.Id, g.Name))
+	case !CodedBackupWaits(d.s, g).IsZero():
+		return refuse(pb.Code_CODE_REFUSED, catalog.BackupWaits.With(g.Name, CodedBackupWaits(d.s, g)))
 	case d.outageUnknown(g, j):
-		return refuse(pb.Code_CODE_STALE, "%s is replicated, and the new leader has not yet recorded whether the cluster was down", g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.OutageNotRecorded.With(g.Name))
 	case attemptsOn(g.Owner, d.holdings.of(g.Owner).groups)[j.Target] >= BackupsAtOnce(d.s.BackupTargets[j.Target]):
-		return refuse(pb.Code_CODE_REFUSED, "the backup of %s is waiting for other backups from %s", g.Name, d.nodeName(g.Owner))
+		return refuse(pb.Code_CODE_REFUSED, catalog.BackupWaitsForOthers.With(g.Name, d.nodeName(g.Owner)))
 	}
 	d.s.NextBackup++
 	j.Attempts, j.Node, j.BegunMs, j.NotBeforeMs = j.Attempts+1, g.Owner, c.AtMs, 0
@@ -247,9 +247,9 @@ func (d *Database) backupBegin(c *pb.Command, k *pb.BackupBegin) *pb.Result {
 
 // interruptBackup makes a VM's backup attempt end without a restore point. It does nothing if there is no
 // attempt or why is empty.
-func interruptBackup(g *pb.Group, why string) {
+func (d *Database) interruptBackup(g *pb.Group, why message.Text) {
 	if a := g.GetBackups().GetAttempt(); a != nil && a.Interrupted == "" {
-		a.Interrupted = why
+		a.Interrupted, a.CodedInterrupted = d.split(why)
 	}
 }
 
@@ -263,11 +263,11 @@ func (d *Database) interruptBackups(changed []string, all bool) {
 			return
 		}
 		if a.Epoch != g.Epoch {
-			interruptBackup(g, "it was given to another node")
+			d.interruptBackup(g, catalog.GivenToAnotherNode.With())
 		}
-		interruptBackup(g, BackupWaits(d.s, g))
+		d.interruptBackup(g, CodedBackupWaits(d.s, g))
 		if a.Off != staysOff(d.s, g) {
-			interruptBackup(g, "it was started or stopped")
+			d.interruptBackup(g, catalog.StartedOrStopped.With())
 		}
 	}
 	for _, name := range changed {
@@ -286,9 +286,9 @@ func (d *Database) backupEnd(c *pb.Command, k *pb.BackupEnd) *pb.Result {
 	a := g.GetBackups().GetAttempt()
 	switch {
 	case a == nil || a.Id != k.Attempt:
-		return refuse(pb.Code_CODE_REFUSED, "attempt %d at a backup of %s has ended", k.Attempt, k.Machine)
+		return refuse(pb.Code_CODE_REFUSED, catalog.BackupAttemptEnded.With(k.Attempt, k.Machine))
 	case g.Epoch != k.Epoch:
-		return stale("group "+g.Name, g.Epoch, k.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	}
 	g.Backups.Attempt = nil
 	if IsReplicaTarget(a.Target) {
@@ -307,8 +307,8 @@ func (d *Database) backupEnd(c *pb.Command, k *pb.BackupEnd) *pb.Result {
 	case k.Point != nil:
 		d.backupDone(c, g, j, k.Point)
 	default:
-		why := cmp.Or(a.Interrupted, BackupWaits(d.s, g))
-		d.repeatBackup(c, g, j, cmp.Or(why, k.Reason), k.Failed && why == "")
+		why := cmp.Or(a.CodedInterrupted.Text(a.Interrupted), CodedBackupWaits(d.s, g))
+		d.repeatBackup(c, g, j, cmp.Or(why, k.CodedReason.Text(k.Reason)), k.Failed && why.IsZero())
 	}
 	return ok()
 }
@@ -322,34 +322,32 @@ func setLatest(g *pb.Group, target string, p *pb.BackupPoint) {
 
 func (d *Database) backupDone(c *pb.Command, g *pb.Group, j *pb.BackupJob, p *pb.BackupPoint) {
 	j.Point = p
-	d.endBackup(c, g, j, pb.BackupOutcome_BACKUP_OUTCOME_DONE, "")
-	level, kind := Info, "changes"
+	d.endBackup(c, g, j, pb.BackupOutcome_BACKUP_OUTCOME_DONE, message.Text{})
+	level, kind := Info, catalog.BackupOfChanges.With()
 	if p.Full {
-		kind = "all data"
+		kind = catalog.BackupOfAllData.With()
 	}
 	if p.Note != "" {
 		level = Warning
 	}
-	d.event(c, level, "backup-done", g.Name, "%s was backed up to %s as %s, with %s in %s%s",
-		g.Name, j.Target, p.Id, kind, quantity.Text(p.Stored), withReason(p.Note))
+	d.eventAt(c, level, g.Name, catalog.BackupDone.With(g.Name, j.Target, p.Id, kind, p.Stored, withReason(message.Plain(p.Note))))
 }
 
 // repeatBackup schedules a job's next attempt, or fails the job if it has no attempts left.
-func (d *Database) repeatBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, why string, failed bool) {
-	j.Reason = why
+func (d *Database) repeatBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, why message.Text, failed bool) {
+	j.Reason, j.CodedReason = d.split(why)
 	if failed {
 		j.Failures++
 	}
 	switch delays := retryDelays(j); {
 	case int(j.Failures) > len(delays) || j.Attempts >= maxBackupAttempts:
 		d.endBackup(c, g, j, pb.BackupOutcome_BACKUP_OUTCOME_FAILED, why)
-		d.event(c, Error, "backup-failed", g.Name, "the backup of %s to %s has failed, after %d attempts: %s", g.Name, j.Target, j.Attempts, why)
+		d.event(c, g.Name, catalog.BackupFailed.With(g.Name, j.Target, j.Attempts, why))
 	case failed:
 		j.NotBeforeMs = c.AtMs + delays[j.Failures-1].Milliseconds()
-		d.event(c, Info, "backup-interrupted", g.Name, "the backup of %s to %s is retried in %s: %s",
-			g.Name, j.Target, seconds(delays[j.Failures-1]), why)
+		d.event(c, g.Name, catalog.BackupInterruptedRetried.With(g.Name, j.Target, seconds(delays[j.Failures-1]), why))
 	default:
-		d.event(c, Info, "backup-interrupted", g.Name, "the backup of %s to %s is interrupted, and will be repeated: %s", g.Name, j.Target, why)
+		d.event(c, g.Name, catalog.BackupInterrupted.With(g.Name, j.Target, why))
 	}
 }
 
@@ -371,14 +369,13 @@ func (d *Database) backupLatest(k *pb.BackupLatest) *pb.Result {
 // is writable.
 func (d *Database) backupRead(c *pb.Command, k *pb.BackupRead) *pb.Result {
 	if d.s.BackupTargets[k.Target] == nil {
-		return notFound("backup target", k.Target)
+		return notFound(catalog.NoSuchBackupTarget.With(k.Target))
 	}
 	if k.Damage == "" {
-		d.event(c, Info, "backup-verified", k.Machine, "the restore point %s of %s in %s is intact", k.Point, k.Machine, k.Target)
+		d.event(c, k.Machine, catalog.BackupVerified.With(k.Point, k.Machine, k.Target))
 		return ok()
 	}
-	d.event(c, Error, "backup-damaged", k.Machine, "the restore point %s of %s in %s cannot be restored: %s",
-		k.Point, k.Machine, k.Target, k.Damage)
+	d.event(c, k.Machine, catalog.BackupDamaged.With(k.Point, k.Machine, k.Target, k.Damage))
 	g := d.s.Groups[k.Machine]
 	if g == nil {
 		return ok()

@@ -6,7 +6,8 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/protection/schedule"
 )
 
@@ -28,15 +29,15 @@ func (d *Database) backupTargetSet(c *pb.Command, k *pb.BackupTargetSet) *pb.Res
 	t := k.Target
 	switch old := d.s.BackupTargets[t.GetName()]; {
 	case t.GetDirectory() == "" || t.HoldMs < 0:
-		return refuse(pb.Code_CODE_INVALID, "the command contains no valid backup target")
+		return refuse(pb.Code_CODE_INVALID, catalog.BackupTargetInvalid.With())
 	case t.AtOnce > MaxBackupsAtOnce:
-		return refuse(pb.Code_CODE_INVALID, "a node can back up at most %d VMs at once, not %d", MaxBackupsAtOnce, t.AtOnce)
+		return refuse(pb.Code_CODE_INVALID, catalog.TooManyBackupsAtOnce.With(MaxBackupsAtOnce, t.AtOnce))
 	case t.Bandwidth > maxRate:
-		return refuse(pb.Code_CODE_INVALID, "the bandwidth can be at most %d bytes a second", uint64(maxRate))
+		return refuse(pb.Code_CODE_INVALID, catalog.BandwidthTooHigh.With(uint64(maxRate)))
 	case k.Add:
 		return d.backupTargetAdd(c, t)
 	case old == nil || old.Directory != t.Directory:
-		return notFound("backup target", t.Name)
+		return notFound(catalog.NoSuchBackupTarget.With(t.Name))
 	case k.Identify:
 		old.Id = cmp.Or(old.Id, t.Id)
 		return ok()
@@ -44,53 +45,51 @@ func (d *Database) backupTargetSet(c *pb.Command, k *pb.BackupTargetSet) *pb.Res
 		t.Id, t.FormerClusters = old.Id, old.FormerClusters
 	}
 	d.s.BackupTargets[t.Name] = t
-	d.event(c, Info, "backup-target-set", t.Name, "the settings of the backup target %s were changed", t.Name)
+	d.event(c, t.Name, catalog.BackupTargetSet.With(t.Name))
 	return ok()
 }
 
 func (d *Database) backupTargetAdd(c *pb.Command, t *pb.BackupTarget) *pb.Result {
-	if err := CheckNewLabel(d.s, "backup target", t.Name, maps.Keys(d.s.BackupTargets)); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	if err := CodedCheckNewLabel(d.s, catalog.NounBackupTarget.With(), t.Name, maps.Keys(d.s.BackupTargets)); err != nil {
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.s.BackupTargets)) {
 		if d.s.BackupTargets[name].Directory == t.Directory {
-			return refuse(pb.Code_CODE_REFUSED, "%s is already the backup target %s", t.Directory, name)
+			return refuse(pb.Code_CODE_REFUSED, catalog.DirectoryIsBackupTarget.With(t.Directory, name))
 		}
 	}
 	if len(d.s.BackupTargets) >= maxBackupTargets {
-		return refuse(pb.Code_CODE_REFUSED, "there are %d backup targets, which is the limit: remove one with `clusterctl backup target remove`",
-			len(d.s.BackupTargets))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TooManyBackupTargets.With(len(d.s.BackupTargets)))
 	}
 	if d.s.BackupTargets == nil {
 		d.s.BackupTargets = map[string]*pb.BackupTarget{}
 	}
 	d.s.BackupTargets[t.Name] = t
-	d.event(c, Info, "backup-target-added", t.Name, "%s is a backup target, in %s", t.Name, t.Directory)
+	d.event(c, t.Name, catalog.BackupTargetAdded.With(t.Name, t.Directory))
 	return ok()
 }
 
 func (d *Database) backupTargetRemove(c *pb.Command, k *pb.BackupTargetRemove) *pb.Result {
 	if d.s.BackupTargets[k.Name] == nil {
-		return notFound("backup target", k.Name)
+		return notFound(catalog.NoSuchBackupTarget.With(k.Name))
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.s.BackupSchedules)) {
 		if d.s.BackupSchedules[name].Target == k.Name {
-			return refuse(pb.Code_CODE_REFUSED, "the schedule %s backs up to %s: remove it first with `clusterctl backup schedule remove %s`",
-				name, k.Name, shell.Quote(name))
+			return refuse(pb.Code_CODE_REFUSED, catalog.BackupTargetScheduled.With(name, k.Name))
 		}
 	}
 	if err := CheckUnused(d.s, &pb.FillSource{Target: k.Name}); err != nil {
-		return refuse(pb.Code_CODE_REFUSED, "%s cannot be removed: %v", k.Name, err)
+		return refuse(pb.Code_CODE_REFUSED, catalog.BackupTargetInUse.With(k.Name, message.OfError(err)))
 	}
 	for _, g := range d.withBackups() {
-		d.cancelBackups(c, g, "its target was removed", func(j *pb.BackupJob) bool { return j.Target == k.Name })
+		d.cancelBackups(c, g, catalog.TargetWasRemoved.With(), func(j *pb.BackupJob) bool { return j.Target == k.Name })
 		delete(g.Backups.Latest, k.Name)
 		delete(g.Backups.Failed, k.Name)
 		delete(g.Backups.Checks, k.Name)
 		forgetDamage(g, k.Name)
 	}
 	delete(d.s.BackupTargets, k.Name)
-	d.event(c, Info, "backup-target-removed", k.Name, "%s is no longer a backup target; its restore points are kept", k.Name)
+	d.event(c, k.Name, catalog.BackupTargetRemoved.With(k.Name))
 	return ok()
 }
 
@@ -99,20 +98,19 @@ func (d *Database) backupTargetRemove(c *pb.Command, k *pb.BackupTargetRemove) *
 func (d *Database) backupScheduleSet(c *pb.Command, k *pb.BackupScheduleSet) *pb.Result {
 	b := k.Schedule
 	if b == nil || b.EveryMs < 0 || b.EveryMs > schedule.MaxEvery.Milliseconds() {
-		return refuse(pb.Code_CODE_INVALID, "the command contains no valid schedule")
+		return refuse(pb.Code_CODE_INVALID, catalog.ScheduleInvalid.With())
 	}
 	old := d.s.BackupSchedules[b.Name]
-	if err := CheckNewLabel(d.s, "backup schedule", b.Name, others(d.s.BackupSchedules, b.Name)); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	if err := CodedCheckNewLabel(d.s, catalog.NounBackupSchedule.With(), b.Name, others(d.s.BackupSchedules, b.Name)); err != nil {
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	switch err := PlanOf(b, nil).Check(); {
 	case err != nil:
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	case d.s.BackupTargets[b.Target] == nil:
-		return notFound("backup target", b.Target)
+		return notFound(catalog.NoSuchBackupTarget.With(b.Target))
 	case old == nil && len(d.s.BackupSchedules) >= maxBackupSchedules:
-		return refuse(pb.Code_CODE_REFUSED,
-			"there are %d backup schedules, which is the limit: remove one with `clusterctl backup schedule remove`", len(d.s.BackupSchedules))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TooManySchedules.With(len(d.s.BackupSchedules)))
 	}
 	maps.DeleteFunc(b.Removed, func(name, _ string) bool { return !namesVM(b, name) || d.s.Groups[name].GetType() == TypeVM })
 	b.SinceMs, b.SlotMs, b.UntilMs = c.AtMs, 0, 0
@@ -120,29 +118,28 @@ func (d *Database) backupScheduleSet(c *pb.Command, k *pb.BackupScheduleSet) *pb
 		old.Target == b.Target {
 		b.SinceMs, b.SlotMs, b.UntilMs = old.SinceMs, old.SlotMs, old.UntilMs
 	} else if old != nil {
-		d.dropScheduled(c, b.Name, "its schedule was changed")
+		d.dropScheduled(c, b.Name, catalog.ScheduleWasChanged.With())
 	}
 	if d.s.BackupSchedules == nil {
 		d.s.BackupSchedules = map[string]*pb.BackupSchedule{}
 	}
 	d.s.BackupSchedules[b.Name] = b
-	d.event(c, Info, "backup-schedule-set", b.Name, "the schedule %s backs up to %s every %s, and keeps %s",
-		b.Name, b.Target, schedule.EveryText(PlanOf(b, nil).Every), KeepOf(b))
+	d.event(c, b.Name, catalog.BackupScheduleSet.With(b.Name, b.Target, schedule.EveryText(PlanOf(b, nil).Every), KeepOf(b)))
 	return ok()
 }
 
 func (d *Database) backupScheduleRemove(c *pb.Command, k *pb.BackupScheduleRemove) *pb.Result {
 	if d.s.BackupSchedules[k.Name] == nil {
-		return notFound("backup schedule", k.Name)
+		return notFound(catalog.NoSuchSchedule.With(k.Name))
 	}
-	d.dropScheduled(c, k.Name, "its schedule was removed")
+	d.dropScheduled(c, k.Name, catalog.ScheduleWasRemoved.With())
 	delete(d.s.BackupSchedules, k.Name)
-	d.event(c, Info, "backup-schedule-removed", k.Name, "the schedule %s was removed; its restore points are kept", k.Name)
+	d.event(c, k.Name, catalog.BackupScheduleRemoved.With(k.Name))
 	return ok()
 }
 
 // dropScheduled cancels the jobs of a schedule that have not begun.
-func (d *Database) dropScheduled(c *pb.Command, name, why string) {
+func (d *Database) dropScheduled(c *pb.Command, name string, why message.Text) {
 	for _, g := range d.withBackups() {
 		d.cancelBackups(c, g, why, func(j *pb.BackupJob) bool { return j.Schedule == name && j.Attempts == 0 })
 	}
@@ -181,7 +178,7 @@ func (d *Database) renameInBackups(c *pb.Command, g *pb.Group, name string) {
 		if FormatOf(d.s) < IdentityFormat {
 			b.Latest, b.AddedMs = nil, c.AtMs
 		}
-		interruptBackup(g, "it was renamed")
+		d.interruptBackup(g, catalog.WasRenamed.With())
 	}
 	if FormatOf(d.s) >= tenureFormat && len(d.s.BackupTargets) > 0 { // namedNow would change the tenure
 		g.Backups = cmp.Or(g.Backups, &pb.Backups{})

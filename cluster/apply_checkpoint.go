@@ -2,12 +2,12 @@ package cluster
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strconv"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // MaxCheckpoints is the most checkpoints that a VM can have, including deleted ones that are not
@@ -53,17 +53,17 @@ func CheckpointsUnsettled(g *pb.Group) bool {
 func reverting(g *pb.Group) bool { return g.Checkpoints.GetRequest().GetRevert() != 0 }
 
 func refuseCheckpointsBusy(s *pb.State, g *pb.Group) *pb.Result {
-	why := cmp.Or(WaitsFor(s, g.Name, opRename, 0), "its list of checkpoints is not yet written to its directory. Try again in a moment")
-	return refuse(pb.Code_CODE_REFUSED, "%s is busy: %s", g.Name, why)
+	why := cmp.Or(CodedWaitsFor(s, g.Name, opRename, 0), catalog.CheckpointListUnwritten.With())
+	return refuse(pb.Code_CODE_REFUSED, catalog.VMIsBusy.With(g.Name, why))
 }
 
 // machineFor returns the VM that a command about checkpoints names.
 func (d *Database) machineFor(name string) (*pb.Group, *pb.Result) {
 	switch g := d.s.Groups[name]; {
 	case g == nil:
-		return nil, notFound("group", name)
+		return nil, notFound(catalog.NoSuchGroup.With(name))
 	case g.Type != TypeVM:
-		return nil, refuse(pb.Code_CODE_REFUSED, "%s is not a VM: only VMs have checkpoints", name)
+		return nil, refuse(pb.Code_CODE_REFUSED, catalog.CheckpointNeedsVM.With(name))
 	default:
 		return g, nil
 	}
@@ -75,7 +75,7 @@ func (d *Database) refuseRequest(c *pb.Command, g *pb.Group, op pb.Operation) *p
 	case busy != nil:
 		return busy
 	case !d.up(g.Owner):
-		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.OwnerOfVMDown.With(d.nodeName(g.Owner), g.Name))
 	}
 	return d.refuseClosed(g)
 }
@@ -97,17 +97,15 @@ func (d *Database) checkpointCreate(c *pb.Command, k *pb.CheckpointCreate) *pb.R
 	state := GroupStateOf(g.Status.GetState())
 	switch {
 	case k.Memory && !isOnline(g):
-		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s), so it has no memory to keep: leave out --memory", g.Name, state)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NoMemoryToKeep.With(g.Name, state))
 	case k.Freeze && k.Memory:
-		return refuse(pb.Code_CODE_INVALID, "a checkpoint with memory would resume %s with frozen file systems: leave out --freeze or --memory",
-			g.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.FreezeWithMemory.With(g.Name))
 	case k.Freeze && g.Saved != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s is saved, so its guest cannot be frozen: start it first, or leave out --freeze", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.FreezeOfSavedVM.With(g.Name))
 	case !isOnline(g) && !isStopped(g):
-		return refuse(pb.Code_CODE_REFUSED, "%s is %s: a checkpoint can be made only while it runs or is off", g.Name, state)
+		return refuse(pb.Code_CODE_REFUSED, catalog.CheckpointWrongState.With(g.Name, state))
 	case len(g.Checkpoints.GetList()) >= MaxCheckpoints:
-		return refuse(pb.Code_CODE_REFUSED, "%s has %d checkpoints, which is the limit: delete one with `clusterctl checkpoint delete %s NAME`",
-			g.Name, MaxCheckpoints, shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TooManyCheckpoints.With(g.Name, MaxCheckpoints))
 	}
 	var names []string
 	for _, have := range UsableCheckpoints(g.Checkpoints) {
@@ -115,10 +113,10 @@ func (d *Database) checkpointCreate(c *pb.Command, k *pb.CheckpointCreate) *pb.R
 	}
 	name := cmp.Or(k.Name, freeCheckpointName(names))
 	if slices.Contains(names, name) {
-		return refuse(pb.Code_CODE_INVALID, "%s already has a checkpoint named %q: choose another name", g.Name, name)
+		return refuse(pb.Code_CODE_INVALID, catalog.CheckpointExists.With(g.Name, name))
 	}
-	if err := CheckNewLabel(d.s, "checkpoint", name, slices.Values(names)); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	if err := CodedCheckNewLabel(d.s, catalog.NounCheckpoint.With(), name, slices.Values(names)); err != nil {
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	return request(c, g, &pb.CheckpointRequest{Name: name, Memory: k.Memory, Freeze: k.Freeze && isOnline(g)})
 }
@@ -152,7 +150,7 @@ func usableCheckpoint(g *pb.Group, id uint64) (*pb.Checkpoint, *pb.Result) {
 	if c := CheckpointOf(g.Checkpoints, id); c != nil && c.Complete && !c.Deleted {
 		return c, nil
 	}
-	return nil, refuse(pb.Code_CODE_NOT_FOUND, "%s has no checkpoint %d: see `clusterctl checkpoint list %s`", g.Name, id, shell.Quote(g.Name))
+	return nil, refuse(pb.Code_CODE_NOT_FOUND, catalog.NoSuchCheckpointID.With(g.Name, id))
 }
 
 func (d *Database) checkpointRevert(c *pb.Command, k *pb.CheckpointRevert) *pb.Result {
@@ -177,7 +175,7 @@ func (d *Database) checkpointDelete(c *pb.Command, k *pb.CheckpointDelete) *pb.R
 		return res
 	}
 	if len(k.Ids) == 0 {
-		return refuse(pb.Code_CODE_INVALID, "the command to delete checkpoints of %s names no checkpoint", g.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.CheckpointCommandEmpty.With(g.Name))
 	}
 	if res := d.admit(c, g.Name, opMerge); res != nil {
 		return res
@@ -191,7 +189,7 @@ func (d *Database) checkpointDelete(c *pb.Command, k *pb.CheckpointDelete) *pb.R
 	for _, gone := range cp.List {
 		if slices.Contains(k.Ids, gone.Id) {
 			gone.Deleted, gone.Memory = true, nil
-			d.event(c, Info, "checkpoint-deleted", g.Name, "the checkpoint %s of %s is deleted", gone.Name, g.Name)
+			d.event(c, g.Name, catalog.CheckpointDeleted.With(gone.Name, g.Name))
 		}
 	}
 	prune(cp)
@@ -214,13 +212,13 @@ func (d *Database) checkpointsAdopt(c *pb.Command, k *pb.CheckpointsAdopt) *pb.R
 	case found.Revision <= was.GetRevision():
 		return ok()
 	case !isTree(found):
-		return refuse(pb.Code_CODE_INVALID, "the list of checkpoints in the directory of %s is damaged: restore the VM from a backup", g.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.CheckpointListDamaged.With(g.Name))
 	}
 	found.Next, found.Work, found.Request = max(found.Next, was.GetNext()), was.GetWork(), was.GetRequest()
 	g.Checkpoints = found
-	d.failRequest(c, g, "the VM's directory has checkpoints that the cluster did not know: try again")
+	d.failRequest(c, g, catalog.UnknownCheckpointsFound.With())
 	if n := len(UsableCheckpoints(found)); n > 0 {
-		d.event(c, Info, "checkpoints-found", g.Name, "checkpoints of %s were found in its directory: %d", g.Name, n)
+		d.event(c, g.Name, catalog.CheckpointsFound.With(g.Name, n))
 	}
 	return ok()
 }
@@ -230,17 +228,15 @@ func (d *Database) checkpointsWarn(c *pb.Command, k *pb.CheckpointsWarn) *pb.Res
 	if res != nil {
 		return res
 	}
-	remedy := fmt.Sprintf("delete those that you do not need with `clusterctl checkpoint delete %s NAME`", shell.Quote(g.Name))
+	remedy := catalog.DeleteCheckpointsAdvice.With(g.Name)
 	switch old := CheckpointOf(g.Checkpoints, k.Old); {
 	case g.Checkpoints == nil:
 	case old != nil && !old.Warned:
 		old.Warned = true
-		d.event(c, Warning, "checkpoint-old", g.Name,
-			"the checkpoint %s of %s is more than a week old. Checkpoints take space and slow the disks down: %s", old.Name, g.Name, remedy)
+		d.event(c, g.Name, catalog.CheckpointOld.With(old.Name, g.Name, remedy))
 	case k.Old == 0:
 		if g.Checkpoints.Large == 0 && k.Large != 0 {
-			d.event(c, Warning, "checkpoints-large", g.Name, "the checkpoints of %s take %d MiB on %s, more than half the size of its disks: %s",
-				g.Name, k.Large>>20, g.Volume, remedy)
+			d.event(c, g.Name, catalog.CheckpointsLarge.With(g.Name, k.Large>>20, g.Volume, remedy))
 		}
 		g.Checkpoints.Large = k.Large
 	}

@@ -1,9 +1,9 @@
 package cluster
 
 import (
-	"fmt"
-
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // The owner of a VM changes its layers only between checkpointsBegin and checkpointsEnd. Meanwhile the VM
@@ -38,18 +38,18 @@ func (d *Database) checkpointsBegin(c *pb.Command, k *pb.CheckpointsBegin) *pb.R
 	case res != nil:
 		return res
 	case g.Epoch != k.Epoch:
-		return stale("group "+g.Name, g.Epoch, k.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	case g.Checkpoints == nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s has no checkpoints", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.VMWithoutCheckpoints.With(g.Name))
 	case !d.up(g.Owner):
-		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.OwnerOfVMDown.With(d.nodeName(g.Owner), g.Name))
 	case g.Checkpoints.Work == 0 && (!mayBeginWork(g) || workClaimed(d.s, g)):
-		return refuse(pb.Code_CODE_REFUSED, "%s is being started, stopped, moved or changed", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.VMInTransition.With(g.Name))
 	}
 	if !postponed(g.Checkpoints, c.AtMs) {
 		g.Checkpoints.PostponedMs = 0
 	}
-	d.interruptCheckpoints(c, g, "it was interrupted")
+	d.interruptCheckpoints(c, g, catalog.WasInterrupted.With())
 	g.Checkpoints.Next++
 	g.Checkpoints.Work = g.Checkpoints.Next
 	return &pb.Result{Number: g.Checkpoints.Work}
@@ -57,7 +57,7 @@ func (d *Database) checkpointsBegin(c *pb.Command, k *pb.CheckpointsBegin) *pb.R
 
 // interruptCheckpoints aborts the checkpoint operation on a VM. An incomplete checkpoint is deleted, because
 // the VM may have continued to write to its layer.
-func (d *Database) interruptCheckpoints(c *pb.Command, g *pb.Group, why string) {
+func (d *Database) interruptCheckpoints(c *pb.Command, g *pb.Group, why message.Text) {
 	cp := g.Checkpoints
 	if cp == nil {
 		return
@@ -73,20 +73,20 @@ func (d *Database) interruptCheckpoints(c *pb.Command, g *pb.Group, why string) 
 }
 
 // failRequest fails a VM's pending checkpoint request, if any.
-func (d *Database) failRequest(c *pb.Command, g *pb.Group, why string) {
+func (d *Database) failRequest(c *pb.Command, g *pb.Group, why message.Text) {
 	cp := g.Checkpoints
 	r := cp.Request
 	if r == nil {
 		return
 	}
-	cp.Request, cp.Failed, cp.FailedWhy = nil, r.Id, why
+	cp.Request, cp.Failed, cp.FailedWhy = nil, r.Id, why.String()
 	d.failTask(g, opCheckpoint, why)
 	d.failTask(g, opRevert, why)
-	text := fmt.Sprintf("the checkpoint %s of %s was not made", r.Name, g.Name)
+	text := catalog.CheckpointNotMade.With(r.Name, g.Name)
 	if r.Revert != 0 {
-		text = fmt.Sprintf("%s was not reverted to the checkpoint %s, and stays off", g.Name, r.Name)
+		text = catalog.NotReverted.With(g.Name, r.Name)
 	}
-	d.event(c, Warning, "checkpoint-failed", g.Name, "%s: %s", text, why)
+	d.event(c, g.Name, catalog.CheckpointFailed.With(text, why))
 }
 
 func (d *Database) checkpointsStep(c *pb.Command, k *pb.CheckpointsStep) *pb.Result {
@@ -95,7 +95,7 @@ func (d *Database) checkpointsStep(c *pb.Command, k *pb.CheckpointsStep) *pb.Res
 		return res
 	}
 	if k.Work == 0 || g.Checkpoints.GetWork() != k.Work {
-		return refuse(pb.Code_CODE_STALE, "checkpoint operation %d of %s has ended", k.Work, g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.CheckpointWorkEnded.With(k.Work, g.Name))
 	}
 	switch step := k.Step.(type) {
 	case *pb.CheckpointsStep_LayerMade:
@@ -107,7 +107,7 @@ func (d *Database) checkpointsStep(c *pb.Command, k *pb.CheckpointsStep) *pb.Res
 	case *pb.CheckpointsStep_Filled:
 		res = d.filled(c, g, step.Filled)
 	default:
-		res = refuse(pb.Code_CODE_INVALID, "the report on the checkpoints of %s is empty", g.Name)
+		res = refuse(pb.Code_CODE_INVALID, catalog.CheckpointReportEmpty.With(g.Name))
 	}
 	if res.Code == pb.Code_CODE_OK {
 		g.Checkpoints.Revision++
@@ -121,11 +121,11 @@ func (d *Database) layerMade(c *pb.Command, g *pb.Group, k *pb.LayerMade) *pb.Re
 	r := cp.Request
 	switch {
 	case r == nil || r.Id != k.GetRequest() || cp.Top == r.Id:
-		return refuse(pb.Code_CODE_STALE, "request %d for the checkpoints of %s has ended", k.GetRequest(), g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.CheckpointRequestEnded.With(k.GetRequest(), g.Name))
 	case r.Revert != 0:
 		return d.reverted(c, g, r)
 	case len(k.Disks) == 0:
-		return refuse(pb.Code_CODE_INVALID, "%s has no disks", g.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.VMWithoutDisks.With(g.Name))
 	}
 	cp.List = append(cp.List, &pb.Checkpoint{Id: r.Id, Name: r.Name, Parent: cp.Current, Layer: cp.Top, AtMs: c.AtMs, By: r.By})
 	cp.Current, cp.Top, cp.Disks = r.Id, r.Id, k.Disks
@@ -139,7 +139,7 @@ func (d *Database) reverted(c *pb.Command, g *pb.Group, r *pb.CheckpointRequest)
 		return res
 	}
 	if !isStopped(g) {
-		return refuse(pb.Code_CODE_REFUSED, "%s is not off", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.VMIsNotOff.With(g.Name))
 	}
 	cp := g.Checkpoints
 	cp.Current, cp.Top, cp.Reverted, cp.Request, g.Saved = to.Id, r.Id, r.Id, nil, nil
@@ -150,15 +150,13 @@ func (d *Database) reverted(c *pb.Command, g *pb.Group, r *pb.CheckpointRequest)
 	}
 	asked := &pb.Command{AtMs: c.AtMs, AskedBy: r.By}
 	if r.Trash == "" { // otherwise the caller records the restored state
-		d.event(asked, d.warningUnlessPlanned(true), "checkpoint-reverted", g.Name,
-			"%s was reverted to the checkpoint %s: the data written since then is discarded", g.Name, to.Name)
+		d.eventAt(asked, d.warningUnlessPlanned(true), g.Name, catalog.CheckpointReverted.With(g.Name, to.Name))
 	}
 	if !r.Start {
 		return ok()
 	}
 	if res := d.groupDesire(asked, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STARTED}); res.Code != pb.Code_CODE_OK {
-		d.event(asked, Warning, "checkpoint-failed", g.Name, "%s stays off after it was reverted to the checkpoint %s: %s",
-			g.Name, to.Name, res.Message)
+		d.event(asked, g.Name, catalog.CheckpointFailedStaysOff.With(g.Name, to.Name, res.CodedMessage.Text(res.Message)))
 	}
 	return ok()
 }
@@ -167,18 +165,17 @@ func (d *Database) checkpointTaken(c *pb.Command, g *pb.Group, k *pb.CheckpointT
 	cp := g.Checkpoints
 	made := CheckpointOf(cp, k.GetId())
 	if made == nil || made.Deleted || cp.Request.GetId() != made.Id {
-		return refuse(pb.Code_CODE_STALE, "request %d for the checkpoints of %s has ended", k.GetId(), g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.CheckpointRequestEnded.With(k.GetId(), g.Name))
 	}
 	made.Complete, made.Memory, made.AtMs, cp.Request = true, k.Memory, c.AtMs, nil
-	with := ""
+	with := message.Text{}
 	if k.Memory != nil {
-		with = ", with its memory"
+		with = catalog.WithMemory.With()
 	}
 	if made.Frozen = k.Frozen; k.Frozen {
-		with = ", with frozen file systems"
+		with = catalog.WithFrozenFileSystems.With()
 	}
-	d.event(&pb.Command{AtMs: c.AtMs, AskedBy: made.By}, Info, "checkpoint-made", g.Name, "the checkpoint %s of %s is made%s",
-		made.Name, g.Name, with)
+	d.event(&pb.Command{AtMs: c.AtMs, AskedBy: made.By}, g.Name, catalog.CheckpointMade.With(made.Name, g.Name, with))
 	return ok()
 }
 
@@ -186,15 +183,15 @@ func (d *Database) checkpointMerged(c *pb.Command, g *pb.Group, id uint64) *pb.R
 	cp := g.Checkpoints
 	gone := CheckpointOf(cp, id)
 	if gone == nil || !gone.Deleted || len(layersAbove(cp, id)) != 1 {
-		return refuse(pb.Code_CODE_STALE, "checkpoint %d of %s is not marked for merging", id, g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.CheckpointNotMarked.With(id, g.Name))
 	}
 	applyMerge(cp, gone)
-	cp.Fault, cp.FaultMs = "", 0
+	cp.Fault, cp.CodedFault, cp.FaultMs = "", nil, 0
 	if len(cp.List) == 0 {
 		cp.Disks, cp.Large = nil, 0
 	}
 	if gone.Complete {
-		d.event(c, Info, "checkpoint-merged", g.Name, "the deleted checkpoint %s of %s is merged", gone.Name, g.Name)
+		d.event(c, g.Name, catalog.CheckpointMerged.With(gone.Name, g.Name))
 	}
 	return ok()
 }
@@ -205,25 +202,24 @@ func (d *Database) checkpointsEnd(c *pb.Command, k *pb.CheckpointsEnd) *pb.Resul
 	case res != nil:
 		return res
 	case g.Epoch != k.Epoch:
-		return stale("group "+g.Name, g.Epoch, k.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	case g.Checkpoints == nil || g.Checkpoints.Work != k.Work:
-		return refuse(pb.Code_CODE_STALE, "checkpoint operation %d of %s has ended", k.Work, g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.CheckpointWorkEnded.With(k.Work, g.Name))
 	}
 	cp := g.Checkpoints
 	switch {
 	case k.Request != 0 && k.Request == cp.Request.GetId():
-		d.failRequest(c, g, k.Fault)
+		d.failRequest(c, g, k.CodedFault.Text(k.Fault))
 	case k.Request == 0 && k.Fault != "":
 		if cp.Fault == "" {
-			d.event(c, Warning, "checkpoint-failed", g.Name, "deleted checkpoints of %s cannot be merged, which is retried every minute: %s",
-				g.Name, k.Fault)
+			d.event(c, g.Name, catalog.CheckpointFailedMerge.With(g.Name, k.CodedFault.Text(k.Fault)))
 		}
-		cp.Fault, cp.FaultMs = k.Fault, c.AtMs
+		cp.Fault, cp.CodedFault, cp.FaultMs = k.Fault, k.CodedFault, c.AtMs
 	}
-	d.interruptCheckpoints(c, g, "it was interrupted")
+	d.interruptCheckpoints(c, g, catalog.WasInterrupted.With())
 	cp.Settled = max(cp.Settled, k.Settled)
 	if _, left := NextMerge(cp); !left && cp.Settled == cp.Revision {
-		cp.Fault, cp.FaultMs = "", 0
+		cp.Fault, cp.CodedFault, cp.FaultMs = "", nil, 0
 	}
 	return ok()
 }

@@ -1,14 +1,13 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
-	"quorate/internal/shell"
 )
 
 // A drain has four steps. NodeDrain begins it: the node then accepts no groups or volumes. The leader's
@@ -40,8 +39,7 @@ func otherAccepting(s *pb.State, but uint64) bool {
 // refuseDraining refuses a node as a target if it is drained or being drained.
 func (d *Database) refuseDraining(node uint64) *pb.Result {
 	if n := d.s.Nodes[node]; draining(n) {
-		return refuse(pb.Code_CODE_REFUSED, "%s is being drained and accepts no VMs or volumes: end the drain with `clusterctl node resume %s`",
-			n.Name, shell.Quote(n.Name))
+		return refuse(pb.Code_CODE_REFUSED, catalog.NodeAcceptsNothing.With(n.Name))
 	}
 	return nil
 }
@@ -50,18 +48,17 @@ func (d *Database) nodeDrain(c *pb.Command, k *pb.NodeDrain) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
 	case n == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	case n.Leaving:
-		return refuse(pb.Code_CODE_REFUSED, "%s is being removed from the cluster and cannot be drained", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.DrainOfLeavingNode.With(n.Name))
 	case k.Force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED && !otherAccepting(d.s, n.Id) && !draining(n):
-		return refuse(pb.Code_CODE_REFUSED, "no other node is up that could take over from %s: stop or save its VMs with --force", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.DrainWithoutTarget.With(n.Name))
 	}
 	if n.Drain == nil {
 		n.Drain = &pb.Drain{SinceMs: max(c.AtMs, 1), Away: n.Returning.GetGroups(), AwayVolumes: n.Returning.GetVolumes()}
 		n.Returning = nil
 		d.cancelIncoming(c, n)
-		d.event(c, d.warningUnlessPlanned(true), "node-drain", n.Name,
-			"the drain of %s has begun%s. Its VMs and volumes move to other nodes", n.Name, withReason(k.Why))
+		d.eventAt(c, d.warningUnlessPlanned(true), n.Name, catalog.NodeDrain.With(n.Name, withReason(message.Plain(k.Why))))
 	}
 	// The latest request wins, including whether the drain is for a shutdown.
 	n.Drain.Force, n.Drain.Shutdown, n.Drain.Why = k.Force, k.Shutdown && !drainedForUpdate(d.s, n.Id), k.Why
@@ -75,12 +72,12 @@ func (d *Database) cancelIncoming(c *pb.Command, n *pb.Node) {
 	for _, name := range slices.Sorted(maps.Keys(d.s.Groups)) {
 		switch g := d.s.Groups[name]; {
 		case g.Saving.GetTo() == n.Id:
-			d.cancelSave(c, g, "its target "+n.Name+" is being drained")
+			d.cancelSave(c, g, catalog.TargetBeingDrained.With(n.Name))
 		case g.Migration.GetTo() != n.Id:
 		case g.Migration.Begun:
 			g.Migration.Cancel = true
 		default:
-			d.endMigration(c, g, Info, "its target "+n.Name+" is being drained")
+			d.endMigration(c, g, Info, catalog.TargetBeingDrained.With(n.Name))
 		}
 	}
 }
@@ -89,20 +86,20 @@ func (d *Database) nodeDrained(c *pb.Command, k *pb.NodeDrained) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
 	case !draining(n):
-		return refuse(pb.Code_CODE_STALE, "node %d is not being drained", k.Node)
+		return refuse(pb.Code_CODE_STALE, catalog.NodeNotBeingDrained.With(k.Node))
 	case drained(n):
 		return ok()
 	case n.Epoch != k.Epoch:
-		return stale("node "+n.Name, n.Epoch, k.Epoch)
+		return stale(catalog.NamedNode.With(n.Name), n.Epoch, k.Epoch)
 	case n.State == pb.NodeState_NODE_STATE_DOWN && !fencedWhereReached(d.s, n):
-		return refuse(pb.Code_CODE_REFUSED, "%s is not yet fenced", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NodeNotYetFenced.With(n.Name))
 	}
 	if left := Undrained(d.s, n); len(left) > 0 && !mutant.On("drained before it is empty") {
-		return refuse(pb.Code_CODE_STALE, "%s still has %s", n.Name, strings.Join(left, ", "))
+		return refuse(pb.Code_CODE_STALE, catalog.NodeStillHas.With(n.Name, message.ListOf(left, ", ")))
 	}
-	n.Drain.DoneMs, n.Drain.Waits, n.Drain.Setbacks = max(c.AtMs, 1), "", nil
-	d.event(c, Info, "node-drained", n.Name, "%s is drained: nothing runs on it%s%s",
-		n.Name, withNames("moved away: ", slices.Concat(n.Drain.Away, n.Drain.AwayVolumes)), withNames("stopped for the drain: ", n.Drain.Held))
+	n.Drain.DoneMs, n.Drain.Waits, n.Drain.CodedWaits, n.Drain.Setbacks = max(c.AtMs, 1), "", nil, nil
+	d.event(c, n.Name, catalog.NodeDrained.With(n.Name, withNames(catalog.ListMovedAway.With(),
+		slices.Concat(n.Drain.Away, n.Drain.AwayVolumes)), withNames(catalog.ListStoppedForDrain.With(), n.Drain.Held)))
 	return ok()
 }
 
@@ -151,7 +148,7 @@ func blocksDrain(s *pb.State, g *pb.Group, n *pb.Node) bool {
 // possible owner.
 func otherCanRun(s *pb.State, g *pb.Group, but uint64) bool {
 	for id, n := range s.Nodes {
-		if id != but && accepting(n) && notPossible(g, id) == "" && mounted(s, g, id) {
+		if id != but && accepting(n) && notPossible(g, id).IsZero() && mounted(s, g, id) {
 			return true
 		}
 	}
@@ -214,12 +211,12 @@ func (d *Database) recordVolumeMove(name string, from, to uint64) {
 }
 
 // recordSetback records that a migration or a save for a drain has failed.
-func (d *Database) recordSetback(g *pb.Group, to uint64, why string) {
+func (d *Database) recordSetback(g *pb.Group, to uint64, why message.Text) {
 	note := func(all map[string]*pb.Setback) map[string]*pb.Setback {
 		if all == nil {
 			all = map[string]*pb.Setback{}
 		}
-		all[g.Name] = &pb.Setback{Times: all[g.Name].GetTimes() + 1, To: to, Why: why}
+		all[g.Name] = &pb.Setback{Times: all[g.Name].GetTimes() + 1, To: to, Why: why.String(), CodedWhy: d.coded(why)}
 		return all
 	}
 	if n := d.s.Nodes[g.Owner]; draining(n) && !drained(n) {
@@ -245,17 +242,17 @@ func (d *Database) drainHold(c *pb.Command, k *pb.DrainHold) *pb.Result {
 	n, g := d.s.Nodes[k.Node], d.s.Groups[k.Group]
 	switch {
 	case g == nil:
-		return notFound("group", k.Group)
+		return notFound(catalog.NoSuchGroup.With(k.Group))
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	case k.StartOn != 0:
 		return d.startHeldOn(c, n, g, k)
 	case !draining(n) || n.Drain.Force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED || g.Owner != n.Id:
-		return refuse(pb.Code_CODE_STALE, "%s does not have to leave node %d", g.Name, k.Node)
+		return refuse(pb.Code_CODE_STALE, catalog.NeedNotLeave.With(g.Name, k.Node))
 	case g.Epoch != k.Epoch:
-		return stale("group "+g.Name, g.Epoch, k.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	case g.Desire != pb.Desire_DESIRE_STARTED || g.Migration != nil || g.Saving != nil || g.Saved.GetTo() != 0:
-		return refuse(pb.Code_CODE_STALE, "%s is already being stopped, moved or saved", g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.AlreadyLeaving.With(g.Name))
 	}
 	if drainSaves(n, g) {
 		if res := d.refuseSave(g); res != nil {
@@ -264,7 +261,7 @@ func (d *Database) drainHold(c *pb.Command, k *pb.DrainHold) *pb.Result {
 		d.beginSave(c, g, 0)
 	} else {
 		g.Desire, g.HardStop, g.Restarts, g.NotBeforeMs = pb.Desire_DESIRE_STOPPED, false, 0, 0
-		d.event(c, Warning, "group-wanted", g.Name, "%s is being stopped: it cannot be moved off %s, which is being drained", g.Name, n.Name)
+		d.event(c, g.Name, catalog.GroupWantedStoppedForDrain.With(g.Name, n.Name))
 	}
 	if !slices.Contains(n.Drain.Held, g.Name) {
 		n.Drain.Held = append(n.Drain.Held, g.Name)
@@ -282,15 +279,15 @@ func drainSaves(n *pb.Node, g *pb.Group) bool {
 func (d *Database) startHeldOn(c *pb.Command, n *pb.Node, g *pb.Group, k *pb.DrainHold) *pb.Result {
 	switch {
 	case !draining(n) || !slices.Contains(n.Drain.Held, g.Name):
-		return refuse(pb.Code_CODE_STALE, "%s was not stopped for the drain of node %d", g.Name, k.Node)
+		return refuse(pb.Code_CODE_STALE, catalog.NotStoppedForDrain.With(g.Name, k.Node))
 	case g.Epoch != k.Epoch:
-		return stale("group "+g.Name, g.Epoch, k.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	case !isStopped(g) || g.Saved != nil || activeStorageMove(g) != nil:
-		return refuse(pb.Code_CODE_STALE, "%s is not off", g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.VMIsNotOff.With(g.Name))
 	case !d.up(k.StartOn):
-		return refuse(pb.Code_CODE_REFUSED, "%s is not up and cannot own %s", d.nodeName(k.StartOn), g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.OwnerNotUp.With(d.nodeName(k.StartOn), g.Name))
 	case disarmed(d.s) != nil:
-		return refuse(pb.Code_CODE_REFUSED, "the cluster is disarmed: %s stays off", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.DisarmedStaysOff.With(g.Name))
 	}
 	if res := d.refuseDraining(k.StartOn); res != nil {
 		return res
@@ -302,38 +299,37 @@ func (d *Database) startHeldOn(c *pb.Command, n *pb.Node, g *pb.Group, k *pb.Dra
 		if res := d.refuseTakeover(g); res != nil {
 			return res
 		}
-		d.changeOwner(c, g, k.StartOn, "it was stopped for the drain of "+n.Name+", and this node has capacity for it")
+		d.changeOwner(c, g, k.StartOn, catalog.StoppedForDrainFits.With(n.Name))
 	}
 	d.forgetHeld(g.Name)
 	d.recordStart(g)
 	g.Desire = pb.Desire_DESIRE_STARTED
-	d.event(c, Info, "group-wanted", g.Name, "%s will be started on %s: it was stopped for the drain of %s",
-		g.Name, d.nodeName(k.StartOn), n.Name)
+	d.event(c, g.Name, catalog.GroupWantedStartedElsewhere.With(g.Name, d.nodeName(k.StartOn), n.Name))
 	return ok()
 }
 
 func (d *Database) drainWaits(c *pb.Command, k *pb.DrainWaits) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	if !draining(n) || drained(n) {
-		return refuse(pb.Code_CODE_STALE, "node %d is not being drained", k.Node)
+		return refuse(pb.Code_CODE_STALE, catalog.NodeNotBeingDrained.With(k.Node))
 	}
 	switch before := n.Drain.Waits; {
 	case before == "" && k.Why != "":
-		d.event(c, Warning, "node-drain-waits", n.Name, "the drain of %s is waiting, and will continue automatically: %s", n.Name, k.Why)
+		d.event(c, n.Name, catalog.NodeDrainWaits.With(n.Name, k.CodedWhy.Text(k.Why)))
 	case before != "" && k.Why == "":
-		d.event(c, Info, "node-drain-goes-on", n.Name, "the drain of %s continues", n.Name)
+		d.event(c, n.Name, catalog.NodeDrainGoesOn.With(n.Name))
 	}
-	n.Drain.Waits = k.Why
+	n.Drain.Waits, n.Drain.CodedWaits = k.Why, k.CodedWhy
 	return ok()
 }
 
 // describeResume returns the text of the event that a node was resumed.
-func describeResume(n *pb.Node, away []string, failback bool) string {
+func describeResume(n *pb.Node, away []string, failback bool) message.Text {
 	switch {
 	case len(away) == 0:
-		return fmt.Sprintf("%s is in use again", n.Name)
+		return catalog.NodeInUseAgain.With(n.Name)
 	case failback:
-		return fmt.Sprintf("%s is in use again, and these move back to it: %s", n.Name, strings.Join(away, ", "))
+		return catalog.NodeInUseWithFailback.With(n.Name, message.ListOf(away, ", "))
 	}
-	return fmt.Sprintf("%s is in use again; these stay on the nodes that have them now: %s", n.Name, strings.Join(away, ", "))
+	return catalog.NodeInUseWithoutFailback.With(n.Name, message.ListOf(away, ", "))
 }

@@ -5,36 +5,37 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
-	"quorate/internal/shell"
 )
 
 func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	g := k.Group
 	if g == nil {
-		return refuse(pb.Code_CODE_INVALID, "the command to add a group contains no group")
+		return refuse(pb.Code_CODE_INVALID, catalog.GroupCommandEmpty.With())
 	}
-	if err := CheckNewLabel(d.s, "group", g.Name, others(d.s.Groups, g.Name)); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	if err := CodedCheckNewLabel(d.s, catalog.NounGroup.With(), g.Name, others(d.s.Groups, g.Name)); err != nil {
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if g.Type == TypeCluster {
 		return refuseCluster(g)
 	}
 	switch {
 	case d.s.Groups[g.Name] != nil && g.Type == TypeRole:
-		return refuse(pb.Code_CODE_REFUSED, "a VM or group named %s already exists: choose another name", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.GroupExists.With(g.Name))
 	case d.s.Groups[g.Name] != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s is already highly available", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.AlreadyHighlyAvailable.With(g.Name))
 	case g.Type == TypeRole && (g.Volume != "" || len(g.Resources) > 0):
-		return refuse(pb.Code_CODE_INVALID, "%s must be created without resources: add them with `clusterctl resource add`", g.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.GroupWithResources.With(g.Name))
 	case d.s.Volumes[g.Volume] == nil && g.Type != TypeRole:
-		return notFound("volume", g.Volume)
+		return notFound(catalog.NoSuchVolume.With(g.Volume))
 	case d.s.Volumes[g.Volume].GetRemoving():
-		return refuse(pb.Code_CODE_REFUSED, "%s is being removed", g.Volume)
+		return refuse(pb.Code_CODE_REFUSED, catalog.VolumeBeingRemoved.With(g.Volume))
 	case d.refuseDiskVolumes(g.DiskVolumes) != nil:
 		return d.refuseDiskVolumes(g.DiskVolumes)
 	case !d.up(g.Owner):
-		return refuse(pb.Code_CODE_REFUSED, "%s is not up and cannot own %s", d.nodeName(g.Owner), g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.OwnerNotUp.With(d.nodeName(g.Owner), g.Name))
 	}
 	if res := cmp.Or(d.admit(c, g.Name, opSettingsChange), d.refuseDraining(g.Owner), d.refuseQuarantined(g.Owner, 0)); res != nil {
 		return res
@@ -42,7 +43,7 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	if d.s.Groups == nil {
 		d.s.Groups = map[string]*pb.Group{}
 	}
-	g.Saving, g.Saved, g.NotSaved, g.Resumed = nil, nil, "", 0
+	g.Saving, g.Saved, g.NotSaved, g.CodedNotSaved, g.Resumed = nil, nil, "", nil, 0
 	g.Policy, g.Failovers, g.Away, g.Health, g.Answers = nil, nil, 0, nil, nil
 	g.Next, g.StopTimeoutMs, g.Checkpoints = nil, 0, nil
 	g.Identity, g.LostFiles = nil, nil
@@ -51,7 +52,7 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	g.Epoch, g.Desire, g.Migration, g.StorageMove, g.Restarts = 1, pb.Desire_DESIRE_STOPPED, nil, nil, 0
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: 1, AtMs: c.AtMs}
 	d.s.Groups[g.Name] = g
-	d.event(c, Info, "group-added", g.Name, "%s is highly available, owned by %s", g.Name, d.nodeName(g.Owner))
+	d.event(c, g.Name, catalog.GroupAdded.With(g.Name, d.nodeName(g.Owner)))
 	d.s.Events[len(d.s.Events)-1].Uuid = k.Uuid
 	d.addToSchedules(c, g, k.Uuid)
 	if k.Checkpoints != nil {
@@ -65,14 +66,13 @@ func (d *Database) groupRemove(c *pb.Command, k *pb.GroupRemove) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	case g.Desire != pb.Desire_DESIRE_STOPPED || g.Status.State != pb.GroupState_GROUP_STATE_OFFLINE:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not off: stop it first", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.StopItFirst.With(g.Name))
 	case g.Saved != nil && !k.DiscardState:
-		return refuse(pb.Code_CODE_REFUSED, "%s is saved: start it and shut it down first, or discard its saved state with --discard-state",
-			g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.SavedCannotBeRemoved.With(g.Name))
 	}
 	if res := cmp.Or(d.admitAtOnce(c, g.Name, opDelete), refuseReplicated(d.s, g.Name, true)); res != nil {
 		return res
@@ -82,12 +82,12 @@ func (d *Database) groupRemove(c *pb.Command, k *pb.GroupRemove) *pb.Result {
 		return refuseCheckpointsBusy(d.s, g)
 	}
 	d.freeLUNs(g.Resources...)
-	d.cancelBackups(c, g, "the VM was removed", func(*pb.BackupJob) bool { return true })
+	d.cancelBackups(c, g, catalog.VMWasRemoved.With(), func(*pb.BackupJob) bool { return true })
 	delete(d.s.Groups, k.Name)
 	d.forgetAffinities(k.Name)
 	d.forgetAfter(k.Name)
 	d.forgetName(k.Name)
-	d.event(c, Info, "group-removed", g.Name, "%s is no longer highly available", g.Name)
+	d.event(c, g.Name, catalog.GroupRemoved.With(g.Name))
 	uuid := cmp.Or(k.Uuid, g.Identity.GetUuid())
 	d.s.Events[len(d.s.Events)-1].Uuid = uuid
 	d.rememberRemoved(g.Name, uuid)
@@ -95,28 +95,27 @@ func (d *Database) groupRemove(c *pb.Command, k *pb.GroupRemove) *pb.Result {
 }
 
 func refuseCluster(g *pb.Group) *pb.Result {
-	return refuse(pb.Code_CODE_REFUSED, "%s is the cluster itself, not a VM: change its address with `clusterctl cluster set --ip`", g.Name)
+	return refuse(pb.Code_CODE_REFUSED, catalog.GroupIsCluster.With(g.Name))
 }
 
 func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	case k.Desire == pb.Desire_DESIRE_UNSPECIFIED:
-		return refuse(pb.Code_CODE_INVALID, "the command for %s says neither start nor stop", k.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.DesireMissing.With(k.Name))
 	case k.Desire == pb.Desire_DESIRE_STARTED && g.Type == TypeRole && len(g.Resources) == 0:
-		return refuse(pb.Code_CODE_REFUSED, "%s has no resources yet: add some with `clusterctl resource add %s`", g.Name, shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED, catalog.GroupWithoutResources.With(g.Name))
 	case k.Desire == pb.Desire_DESIRE_STARTED && ClosedVolume(d.s, g) != "":
 		return d.refuseClosed(g)
-	case k.Desire == pb.Desire_DESIRE_STARTED && d.s.Replicas[g.Name].GetRole() != primary && replicaHolds(d.s, g.Name) != "":
-		return refuse(pb.Code_CODE_REFUSED, "%s cannot start: %s", g.Name, replicaHolds(d.s, g.Name))
+	case k.Desire == pb.Desire_DESIRE_STARTED && d.s.Replicas[g.Name].GetRole() != primary && !replicaHolds(d.s, g.Name).IsZero():
+		return refuse(pb.Code_CODE_REFUSED, catalog.CannotStart.With(g.Name, replicaHolds(d.s, g.Name)))
 	case k.Desire == pb.Desire_DESIRE_STARTED && drained(d.s.Nodes[g.Owner]):
 		owner := d.nodeName(g.Owner)
-		return refuse(pb.Code_CODE_REFUSED, "%s, the owner of %s, is drained, and no other node can run it: "+
-			"end the drain with `clusterctl node resume %s`", owner, g.Name, shell.Quote(owner))
+		return refuse(pb.Code_CODE_REFUSED, catalog.OwnerDrained.With(owner, g.Name))
 	}
 	op := opStop
 	if k.Desire == pb.Desire_DESIRE_STARTED {
@@ -138,20 +137,24 @@ func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 		if k.Desire == pb.Desire_DESIRE_STOPPED {
 			word = "stopped"
 		}
-		d.event(c, Info, "group-wanted", g.Name, "%s will be %s", g.Name, word)
-		d.cancelSave(c, g, "it will be "+word)
+		d.event(c, g.Name, catalog.GroupWanted.With(g.Name, word))
+		d.cancelSave(c, g, catalog.ItWillBe.With(word))
 	}
 	if k.Desire == pb.Desire_DESIRE_STARTED {
-		d.cancelSave(c, g, "it was asked to keep running")
-		d.endPause(g, "the VM was asked to run")
+		d.cancelSave(c, g, catalog.AskedToKeepRunning.With())
+		d.endPause(g, catalog.AskedToRun.With())
 		if g.Saved != nil {
-			g.Saved.Fault = ""
+			g.Saved.Fault, g.Saved.CodedFault = "", nil
 		}
 		d.recordStart(g)
 	}
 	g.Desire, g.HardStop, g.StopTimeoutMs, g.Restarts, g.NotBeforeMs = k.Desire, k.Hard, k.StopTimeoutMs, 0, 0
 	if k.Desire == pb.Desire_DESIRE_STOPPED && lostForGood(d.s, g) {
-		g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: g.Epoch, Detail: "it was lost with its node"}
+		detail := catalog.LostWithNode.With()
+		g.Status = &pb.GroupStatus{
+			State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: g.Epoch, Detail: detail.String(),
+			CodedDetail: d.coded(detail),
+		}
 	}
 	d.recordStop(g)
 	d.allowStart(g)
@@ -165,7 +168,7 @@ func (d *Database) refuseTakeover(g *pb.Group) *pb.Result {
 	switch {
 	case old.GetState() != pb.NodeState_NODE_STATE_UP:
 		if !ownerStopped(d.s, g) {
-			return refuse(pb.Code_CODE_REFUSED, "%s owned %s and is not yet fenced", d.nodeName(g.Owner), g.Name)
+			return refuse(pb.Code_CODE_REFUSED, catalog.FormerOwnerNotFenced.With(d.nodeName(g.Owner), g.Name))
 		}
 		return nil
 	case g.Checkpoints.GetWork() != 0:
@@ -174,7 +177,7 @@ func (d *Database) refuseTakeover(g *pb.Group) *pb.Result {
 		(g.Status.State == pb.GroupState_GROUP_STATE_OFFLINE || g.Status.State == pb.GroupState_GROUP_STATE_FAILED):
 		return nil // the owner reported that the group stopped
 	}
-	return refuse(pb.Code_CODE_REFUSED, "%s owns %s and is up", old.Name, g.Name)
+	return refuse(pb.Code_CODE_REFUSED, catalog.OwnerIsUp.With(old.Name, g.Name))
 }
 
 // ownerStopped reports whether a group's owner, which is down or was removed, can no longer run it: its lease
@@ -204,13 +207,13 @@ func (d *Database) groupAssign(c *pb.Command, k *pb.GroupAssign) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case g.Epoch != k.Epoch:
-		return stale("group "+g.Name, g.Epoch, k.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	case !d.up(k.To):
-		return refuse(pb.Code_CODE_REFUSED, "%s is not up and cannot own %s", d.nodeName(k.To), g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.OwnerNotUp.With(d.nodeName(k.To), g.Name))
 	case disarmed(d.s) != nil && !mutant.On("acts while disarmed"):
-		return refuse(pb.Code_CODE_REFUSED, "the cluster is disarmed: %s stays with %s", g.Name, d.nodeName(g.Owner))
+		return refuse(pb.Code_CODE_REFUSED, catalog.DisarmedKeepsOwner.With(g.Name, d.nodeName(g.Owner)))
 	}
 	if res := d.refuseDraining(k.To); res != nil {
 		return res
@@ -222,15 +225,15 @@ func (d *Database) groupAssign(c *pb.Command, k *pb.GroupAssign) *pb.Result {
 		return res
 	}
 	if g.Migration != nil {
-		d.endMigration(c, g, Warning, "the VM was given to another node")
+		d.endMigration(c, g, Warning, catalog.VMGivenToAnotherNode.With())
 	}
-	d.cancelSave(c, g, "the VM was given to another node")
+	d.cancelSave(c, g, catalog.VMGivenToAnotherNode.With())
 	if g.Saved != nil {
 		g.Saved.To, g.Saved.From = 0, 0
 	}
 	d.applyNextSize(g)
-	d.cancelStorageMove(c, g, "the VM was given to another node")
-	d.interruptCheckpoints(c, g, "its node was lost")
+	d.cancelStorageMove(c, g, catalog.VMGivenToAnotherNode.With())
+	d.interruptCheckpoints(c, g, catalog.ItsNodeWasLost.With())
 	from := g.Owner
 	if k.To == from {
 		// The same node owns the group again, at a new epoch, and restarts it.
@@ -243,7 +246,7 @@ func (d *Database) groupAssign(c *pb.Command, k *pb.GroupAssign) *pb.Result {
 	// A group that moves for a drain has not failed over.
 	failed := g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Status.Epoch == k.Epoch && !draining(d.s.Nodes[from])
 	if lost := d.s.Nodes[from].GetState() != pb.NodeState_NODE_STATE_UP; from != 0 && (lost || failed) && g.Type != TypeCluster {
-		d.recordFailover(c, g, from, !lost && unreachedLUN(d.s, g, from) == "")
+		d.recordFailover(c, g, from, !lost && unreachedLUN(d.s, g, from).IsZero())
 		if lost {
 			d.recordOwner(c, g, from)
 			d.stopNoAutoStart(c, g, d.nodeName(from))
@@ -257,7 +260,7 @@ func (d *Database) groupAssign(c *pb.Command, k *pb.GroupAssign) *pb.Result {
 		level = Info
 	}
 	d.recordMove(g.Name, from, k.To)
-	d.event(c, level, "group-moved", g.Name, "%s", describeMove(d, g.Name, from, k.To, k.Reason))
+	d.eventAt(c, level, g.Name, catalog.GroupMoved.With(describeMove(d, g.Name, from, k.To, k.CodedReason.Text(k.Reason))))
 	return ok()
 }
 
@@ -292,14 +295,14 @@ func (d *Database) groupReport(c *pb.Command, k *pb.GroupReport) *pb.Result {
 	d.updateSize(g)
 	switch k.Status.State {
 	case pb.GroupState_GROUP_STATE_STARTING:
-		d.cancelSave(c, g, "its process ended, and it starts again") // the state being saved would soon be older than the disk
+		d.cancelSave(c, g, catalog.ProcessEndedRestarts.With()) // the state being saved would soon be older than the disk
 		d.recordColdStart(c, g)
 		g.Health = nil
 		if g.Saved == nil && k.Status.Detail != movedHere {
 			g.Guest = nil
 		}
 		if !mutant.On("copy outlives a start") {
-			d.cancelStorageMove(c, g, "the VM was started on its old volume")
+			d.cancelStorageMove(c, g, catalog.StartedOnOldVolume.With())
 		}
 	case pb.GroupState_GROUP_STATE_ONLINE:
 		g.Restarts, g.NotBeforeMs, g.Resumed, g.Asked = 0, 0, 0, 0
@@ -318,8 +321,8 @@ func (d *Database) groupReport(c *pb.Command, k *pb.GroupReport) *pb.Result {
 		if k.Status.Ending == pb.Ending_ENDING_LATE && FormatOf(d.s) >= SizeFormat {
 			level = Warning
 		}
-		d.event(c, level, "group-state", g.Name, "%s is %s on %s%s", g.Name, GroupStateOf(k.Status.State), d.nodeName(g.Owner),
-			withReason(k.Status.Detail))
+		d.eventAt(c, level, g.Name, catalog.GroupState.With(g.Name, GroupStateOf(k.Status.State), d.nodeName(g.Owner),
+			withReason(k.Status.CodedDetail.Text(k.Status.Detail))))
 	}
 	switch {
 	case g.Saved == nil:
@@ -327,7 +330,7 @@ func (d *Database) groupReport(c *pb.Command, k *pb.GroupReport) *pb.Result {
 	case k.Status.State == pb.GroupState_GROUP_STATE_OFFLINE:
 		d.handOverSaved(c, g)
 	case k.Status.State == pb.GroupState_GROUP_STATE_FAILED:
-		d.restoreFailed(c, g, k.Saved == g.Saved.Id, k.Status.Detail)
+		d.restoreFailed(c, g, k.Saved == g.Saved.Id, k.Status.CodedDetail.Text(k.Status.Detail))
 	}
 	return &pb.Result{Number: g.Saved.Attempt}
 }
@@ -336,27 +339,27 @@ func (d *Database) groupReport(c *pb.Command, k *pb.GroupReport) *pb.Result {
 func (d *Database) refuseReport(g *pb.Group, k *pb.GroupReport) *pb.Result {
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case k.Status == nil:
-		return refuse(pb.Code_CODE_INVALID, "the report on %s is empty", k.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.GroupReportEmpty.With(k.Name))
 	case k.Status.Epoch != g.Epoch || k.Status.Node != g.Owner:
-		return stale("group "+g.Name, g.Epoch, k.Status.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Status.Epoch)
 	case (k.Status.State == pb.GroupState_GROUP_STATE_STARTING || k.Saved != 0) && k.Saved != g.Saved.GetId():
-		return refuse(pb.Code_CODE_STALE, "%s has the saved state %d, not %d", g.Name, g.Saved.GetId(), k.Saved)
+		return refuse(pb.Code_CODE_STALE, catalog.SavedStateDiffers.With(g.Name, g.Saved.GetId(), k.Saved))
 	case k.ShutDown && g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE && g.Status.GetState() != pb.GroupState_GROUP_STATE_PAUSED:
-		return refuse(pb.Code_CODE_STALE, "%s is %s, and its guest cannot have shut down", g.Name, GroupStateOf(g.Status.GetState()))
+		return refuse(pb.Code_CODE_STALE, catalog.GuestCannotHaveShutDown.With(g.Name, GroupStateOf(g.Status.GetState())))
 	case hasProcess(k.Status.State) && g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE &&
 		g.Status.Ending != pb.Ending_ENDING_UNKNOWN && FormatOf(d.s) >= MachineFormat:
 		// This report predates the exit of the process. A new process first reports that it is starting.
-		return refuse(pb.Code_CODE_STALE, "%s has ended", g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.VMHasEnded.With(g.Name))
 	case k.Status.State == pb.GroupState_GROUP_STATE_STARTING && (g.Checkpoints.GetWork() != 0 || reverting(g)):
 		return refuseCheckpointsBusy(d.s, g)
 	}
 	if k.Status.State == pb.GroupState_GROUP_STATE_STARTING && Sends(d.s.Replicas[g.Name]) && d.s.Alive.GetTerm() != d.term {
-		return refuse(pb.Code_CODE_STALE, "%s is replicated, and the new leader has not yet recorded whether the cluster was down", g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.OutageNotRecorded.With(g.Name))
 	}
-	if why := StartHeld(d.s, g); why != "" && k.Status.State == pb.GroupState_GROUP_STATE_STARTING {
-		return refuse(pb.Code_CODE_REFUSED, "%s does not start: %s", g.Name, why)
+	if why := CodedStartHeld(d.s, g); !why.IsZero() && k.Status.State == pb.GroupState_GROUP_STATE_STARTING {
+		return refuse(pb.Code_CODE_REFUSED, catalog.DoesNotStart.With(g.Name, why))
 	}
 	return nil
 }

@@ -2,13 +2,15 @@ package cluster
 
 import (
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Result {
 	g := d.s.Groups[k.Group]
 	switch {
 	case g == nil:
-		return notFound("group", k.Group)
+		return notFound(catalog.NoSuchGroup.With(k.Group))
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	}
@@ -17,21 +19,19 @@ func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Resul
 	}
 	switch {
 	case g.Saved != nil:
-		return refuse(pb.Code_CODE_REFUSED,
-			"%s is saved: continue it with `clusterctl vm start`, or give it to another node first with `clusterctl vm move`", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.MigrationOfSavedVM.With(g.Name))
 	case migrationOptions(k.Options) != nil:
-		return refuse(pb.Code_CODE_INVALID, "%v", migrationOptions(k.Options))
+		return refuse(pb.Code_CODE_INVALID, message.OfError(migrationOptions(k.Options)))
 	case d.s.Nodes[k.To] == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.To)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.To))
 	case !d.up(k.To):
-		return refuse(pb.Code_CODE_REFUSED, "%s is down", d.nodeName(k.To))
+		return refuse(pb.Code_CODE_REFUSED, catalog.CheckedNodeDown.With(d.nodeName(k.To)))
 	case k.To == g.Owner:
-		return refuse(pb.Code_CODE_REFUSED, "%s is already on %s", g.Name, d.nodeName(k.To))
+		return refuse(pb.Code_CODE_REFUSED, catalog.AlreadyOnNode.With(g.Name, d.nodeName(k.To)))
 	case !d.up(g.Owner):
-		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.OwnerOfVMDown.With(d.nodeName(g.Owner), g.Name))
 	case g.Desire != pb.Desire_DESIRE_STARTED || g.Status.State != pb.GroupState_GROUP_STATE_ONLINE || g.Status.Epoch != g.Epoch:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s): only a running VM can be live-migrated",
-			g.Name, GroupStateOf(g.Status.State))
+		return refuse(pb.Code_CODE_REFUSED, catalog.MigrationNeedsRunningVM.With(g.Name, GroupStateOf(g.Status.State)))
 	}
 	if res := d.refuseDraining(k.To); res != nil {
 		return res
@@ -40,10 +40,10 @@ func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Resul
 		return res
 	}
 	if volume := unmountedVolume(d.s, g, k.To); volume != "" {
-		return refuse(pb.Code_CODE_REFUSED, "%s does not reach %s, the volume of %s", d.nodeName(k.To), volume, g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.TargetLacksVolume.With(d.nodeName(k.To), volume, g.Name))
 	}
-	if why := unreachedLUN(d.s, g, k.To); why != "" {
-		return refuse(pb.Code_CODE_REFUSED, "%s cannot run on %s: %s", g.Name, d.nodeName(k.To), why)
+	if why := unreachedLUN(d.s, g, k.To); !why.IsZero() {
+		return refuse(pb.Code_CODE_REFUSED, catalog.CannotRunOnNode.With(g.Name, d.nodeName(k.To), why))
 	}
 	if res := d.refuseBarred(g, k.To); res != nil {
 		return res
@@ -59,12 +59,11 @@ func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Resul
 		Id: d.s.NextMigration, From: g.Owner, To: k.To, Epoch: g.Epoch, StartedMs: c.AtMs,
 		Options: k.Options, Priority: k.Priority, Drain: k.Drain, Failback: k.Failback,
 	}
-	why := k.Balance
+	why := k.CodedBalance.Text(k.Balance)
 	if k.Follow != "" {
-		why = "rule " + k.Follow + " keeps them on the same node"
+		why = catalog.RuleKeepsTogether.With(k.Follow)
 	}
-	d.event(c, Info, "migration-started", g.Name, "%s will migrate from %s to %s%s",
-		g.Name, d.nodeName(g.Owner), d.nodeName(k.To), withReason(why))
+	d.event(c, g.Name, catalog.MigrationStarted.With(g.Name, d.nodeName(g.Owner), d.nodeName(k.To), withReason(why)))
 	d.recordRuleNode(g, k.To)
 	return &pb.Result{Number: g.Migration.Id}
 }
@@ -74,24 +73,23 @@ func (d *Database) migrationBegin(c *pb.Command, k *pb.MigrationBegin) *pb.Resul
 	g := d.s.Groups[k.Group]
 	switch {
 	case g == nil:
-		return notFound("group", k.Group)
+		return notFound(catalog.NoSuchGroup.With(k.Group))
 	case g.Migration == nil || g.Migration.Id != k.Id:
-		return refuse(pb.Code_CODE_REFUSED, "migration %d of %s has ended", k.Id, g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.MigrationHasEnded.With(k.Id, g.Name))
 	case g.Migration.Begun:
 		return ok()
 	}
-	if why := newQueue(d.s, d.holdings).blocked(g.Migration); why != "" {
-		return refuse(pb.Code_CODE_REFUSED, "%s waits: %s", g.Name, why)
+	if why := newQueue(d.s, d.holdings).blocked(g.Migration); !why.IsZero() {
+		return refuse(pb.Code_CODE_REFUSED, catalog.VMWaits.With(g.Name, why))
 	}
 	if FormatOf(d.s) >= TaskFormat {
 		if a, kept := keepsInQueue(d.s, g, opMigration); kept {
-			return refuse(pb.Code_CODE_REFUSED, "%s waits: %s", g.Name, a.describe())
+			return refuse(pb.Code_CODE_REFUSED, catalog.VMWaits.With(g.Name, a.describe()))
 		}
 		g.Migration.BegunMs = c.AtMs
 	}
 	g.Migration.Begun = true
-	d.event(c, Info, "migration-begun", g.Name, "%s is migrating from %s to %s",
-		g.Name, d.nodeName(g.Migration.From), d.nodeName(g.Migration.To))
+	d.event(c, g.Name, catalog.MigrationBegun.With(g.Name, d.nodeName(g.Migration.From), d.nodeName(g.Migration.To)))
 	return ok()
 }
 
@@ -101,14 +99,13 @@ func (d *Database) migrationSet(c *pb.Command, k *pb.MigrationSet) *pb.Result {
 		set = &pb.MigrationSettings{}
 	}
 	if set.Out > MaxMovesAtOnce || set.In > MaxMovesAtOnce {
-		return refuse(pb.Code_CODE_INVALID, "at most %d VMs can migrate from or to a node at once", MaxMovesAtOnce)
+		return refuse(pb.Code_CODE_INVALID, catalog.TooManyMigrations.With(MaxMovesAtOnce))
 	}
 	if err := migrationOptions(set.Options); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	d.s.Cluster.Migration = set
-	d.event(c, Info, "migration-set", d.s.Cluster.Name,
-		"the migration settings were changed: at most %d outgoing and %d incoming migrations per node at once", MovesOut(d.s), MovesIn(d.s))
+	d.event(c, d.s.Cluster.Name, catalog.MigrationSet.With(MovesOut(d.s), MovesIn(d.s)))
 	return ok()
 }
 
@@ -118,17 +115,17 @@ func (d *Database) migrationSwitch(c *pb.Command, k *pb.MigrationSwitch) *pb.Res
 	g := d.s.Groups[k.Group]
 	switch {
 	case g == nil:
-		return notFound("group", k.Group)
+		return notFound(catalog.NoSuchGroup.With(k.Group))
 	case g.Epoch != k.Epoch:
-		return stale("group "+g.Name, g.Epoch, k.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	case g.Migration == nil || g.Migration.Id != k.Id:
-		return refuse(pb.Code_CODE_REFUSED, "migration %d of %s has ended", k.Id, g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.MigrationHasEnded.With(k.Id, g.Name))
 	case g.Migration.YieldedTo != 0 && !g.Migration.Begun:
-		return refuse(pb.Code_CODE_REFUSED, "migration %d of %s has returned to the queue", k.Id, g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.MigrationRequeued.With(k.Id, g.Name))
 	case !d.up(g.Migration.To):
-		return refuse(pb.Code_CODE_REFUSED, "%s is down", d.nodeName(g.Migration.To))
+		return refuse(pb.Code_CODE_REFUSED, catalog.CheckedNodeDown.With(d.nodeName(g.Migration.To)))
 	case !d.up(g.Owner):
-		return refuse(pb.Code_CODE_REFUSED, "%s, the source, is down", d.nodeName(g.Owner))
+		return refuse(pb.Code_CODE_REFUSED, catalog.SourceIsDown.With(d.nodeName(g.Owner)))
 	}
 	from := g.Owner
 	g.Owner = g.Migration.To
@@ -136,21 +133,24 @@ func (d *Database) migrationSwitch(c *pb.Command, k *pb.MigrationSwitch) *pb.Res
 	d.clearAway(g, g.Migration)
 	g.Migration = nil
 	d.recordMove(g.Name, from, g.Owner)
-	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_STARTING, Node: g.Owner, Epoch: g.Epoch, AtMs: c.AtMs, Detail: movedHere}
-	if g.Type == TypeRole {
-		g.Status.State, g.Status.Detail = pb.GroupState_GROUP_STATE_OFFLINE, "" // the VM will be started on the target
+	detail := catalog.MovedHereLive.With()
+	g.Status = &pb.GroupStatus{
+		State: pb.GroupState_GROUP_STATE_STARTING, Node: g.Owner, Epoch: g.Epoch, AtMs: c.AtMs, Detail: detail.String(),
+		CodedDetail: d.coded(detail),
 	}
-	d.event(c, Info, "migration-switched", g.Name, "%s switched from %s to %s", g.Name, d.nodeName(from), d.nodeName(g.Owner))
+	if g.Type == TypeRole {
+		g.Status.State, g.Status.Detail, g.Status.CodedDetail = pb.GroupState_GROUP_STATE_OFFLINE, "", nil // the VM will be started on the target
+	}
+	d.event(c, g.Name, catalog.MigrationSwitched.With(g.Name, d.nodeName(from), d.nodeName(g.Owner)))
 	return ok()
 }
 
-func (d *Database) endMigration(c *pb.Command, g *pb.Group, level, reason string) {
-	outcome := "it stays on " + d.nodeName(g.Owner)
+func (d *Database) endMigration(c *pb.Command, g *pb.Group, level string, reason message.Text) {
+	outcome := catalog.StaysOnNode.With(d.nodeName(g.Owner))
 	if !d.up(g.Owner) {
-		outcome = "its source " + d.nodeName(g.Owner) + " is down"
+		outcome = catalog.ItsSourceIsDown.With(d.nodeName(g.Owner))
 	}
-	d.event(c, level, "migration-ended", g.Name, "the migration of %s to %s did not succeed, and %s: %s",
-		g.Name, d.nodeName(g.Migration.To), outcome, reason)
+	d.eventAt(c, level, g.Name, catalog.MigrationEnded.With(g.Name, d.nodeName(g.Migration.To), outcome, reason))
 	d.recordSetback(g, g.Migration.To, reason)
 	d.failTask(g, opMigration, reason)
 	g.Migration = nil
@@ -159,14 +159,14 @@ func (d *Database) endMigration(c *pb.Command, g *pb.Group, level, reason string
 func (d *Database) migrationEnd(c *pb.Command, k *pb.MigrationEnd) *pb.Result {
 	g := d.s.Groups[k.Group]
 	if g == nil {
-		return notFound("group", k.Group)
+		return notFound(catalog.NoSuchGroup.With(k.Group))
 	}
 	switch {
 	case g.Migration == nil || g.Migration.Id != k.Id:
 	case k.YieldsTo != 0:
 		d.requeueMigration(c, g, k.YieldsTo)
 	default:
-		d.endMigration(c, g, Warning, k.Reason)
+		d.endMigration(c, g, Warning, k.CodedReason.Text(k.Reason))
 	}
 	return ok()
 }
@@ -175,18 +175,18 @@ func (d *Database) migrationCancel(c *pb.Command, k *pb.MigrationCancel) *pb.Res
 	g := d.s.Groups[k.Group]
 	switch {
 	case g == nil:
-		return notFound("group", k.Group)
+		return notFound(catalog.NoSuchGroup.With(k.Group))
 	case g.Saving.GetTo() != 0:
 		d.markCancelled(c, g, opSave)
-		d.cancelSave(c, g, "cancelled: "+k.Reason)
+		d.cancelSave(c, g, catalog.CancelledWithReason.With(k.CodedReason.Text(k.Reason)))
 		return ok()
 	case g.Saved.GetTo() != 0, g.Saved.GetFrom() != 0:
-		return refuse(pb.Code_CODE_REFUSED, "the memory of %s is already saved: the migration can no longer be cancelled", k.Group)
+		return refuse(pb.Code_CODE_REFUSED, catalog.MigrationNotCancellable.With(k.Group))
 	case g.Migration == nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not being moved", k.Group)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NotBeingMoved.With(k.Group))
 	}
 	g.Migration.Cancel = true
 	d.markCancelled(c, g, opMigration)
-	d.event(c, Info, "migration-cancelled", g.Name, "the migration of %s is being cancelled: %s", g.Name, k.Reason)
+	d.event(c, g.Name, catalog.MigrationCancelled.With(g.Name, k.CodedReason.Text(k.Reason)))
 	return ok()
 }

@@ -1,14 +1,14 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
-	"quorate/internal/shell"
 )
 
 // ReasonJoining is the reason why a node that was just added is down. Programs compare it: it must
@@ -18,20 +18,18 @@ const ReasonJoining = "it has not come up yet"
 func (d *Database) nodeAdd(c *pb.Command, k *pb.NodeAdd) *pb.Result {
 	n := k.Node
 	if n == nil {
-		return refuse(pb.Code_CODE_INVALID, "the command to add a node contains no node")
+		return refuse(pb.Code_CODE_INVALID, catalog.NodeCommandEmpty.With())
 	}
-	if err := CheckName("node", n.Name); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	if err := CodedCheckName(catalog.NounNode.With(), n.Name); err != nil {
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	for _, have := range d.s.Nodes {
 		if have.Name == n.Name || FormatOf(d.s) >= formatNames && strings.EqualFold(have.Name, n.Name) {
-			return refuse(pb.Code_CODE_REFUSED, "node %s is already in the cluster: if it has lost its disk, "+
-				"evict it with `clusterctl node evict %s`, and add it again", have.Name, shell.Quote(have.Name))
+			return refuse(pb.Code_CODE_REFUSED, catalog.NodeExists.With(have.Name))
 		}
 	}
 	if can, have := FormatOfNode(n), FormatOf(d.s); can < have {
-		return refuse(pb.Code_CODE_REFUSED, "node %s has version %s, which supports format %d of the database at most, "+
-			"and the cluster's is %d: upgrade it, then add it", n.Name, n.Facts.GetVersion(), can, have)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NewNodeTooOld.With(n.Name, n.Facts.GetVersion(), can, have))
 	}
 	n.Id = d.s.NextNode
 	d.s.NextNode++
@@ -39,9 +37,10 @@ func (d *Database) nodeAdd(c *pb.Command, k *pb.NodeAdd) *pb.Result {
 	n.State, n.Epoch = pb.NodeState_NODE_STATE_DOWN, 0
 	n.Drain, n.Returning, n.Held = nil, nil, ""
 	n.LostMs, n.QuarantinedMs = nil, 0
-	n.Fence = &pb.Fence{Reason: ReasonJoining, SinceMs: c.AtMs, DoneMs: max(c.AtMs, 1)}
+	reason := catalog.HasNotComeUp.With()
+	n.Fence = &pb.Fence{Reason: reason.String(), CodedReason: d.coded(reason), SinceMs: c.AtMs, DoneMs: max(c.AtMs, 1)}
 	d.s.Nodes[n.Id] = n
-	d.event(c, Info, "node-added", n.Name, "node %s was added", n.Name)
+	d.event(c, n.Name, catalog.NodeAdded.With(n.Name))
 	d.findNetworks(c)
 	return &pb.Result{Number: n.Id}
 }
@@ -49,13 +48,13 @@ func (d *Database) nodeAdd(c *pb.Command, k *pb.NodeAdd) *pb.Result {
 func (d *Database) nodeRemove(c *pb.Command, k *pb.NodeRemove) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	if n == nil {
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	}
 	if has := d.somethingOwned(n.Id); has != "" {
-		return refuse(pb.Code_CODE_REFUSED, "node %s has %s: it must be moved first", n.Name, has)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NodeMustBeEmptied.With(n.Name, has))
 	}
 	if n.State != pb.NodeState_NODE_STATE_DOWN || !fencedWhereReached(d.s, n) {
-		return refuse(pb.Code_CODE_REFUSED, "node %s has not stopped yet, and is not fenced", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NodeNotStopped.With(n.Name))
 	}
 	d.leaveKeys(n)
 	d.forgetPaths(n.Id)
@@ -67,7 +66,7 @@ func (d *Database) nodeRemove(c *pb.Command, k *pb.NodeRemove) *pb.Result {
 		d.renewGossip()
 	}
 	d.findNetworks(c)
-	d.event(c, Info, "node-removed", n.Name, "node %s left the cluster", n.Name)
+	d.event(c, n.Name, catalog.NodeRemoved.With(n.Name))
 	return ok()
 }
 
@@ -95,15 +94,14 @@ func (d *Database) nodeLeave(c *pb.Command, k *pb.NodeLeave) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
 	case n == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	case k.Cancel:
 		n.Leaving = false
 		return ok()
 	case len(d.s.Nodes) == 1:
-		return refuse(pb.Code_CODE_REFUSED, "%s is the last node of the cluster: to dissolve the cluster, stop clusterd and delete its state",
-			n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.LastNode.With(n.Name))
 	case !d.otherRemains(n.Id):
-		return refuse(pb.Code_CODE_REFUSED, "no other node would be up, so %s cannot be removed", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NoNodeWouldBeUp.With(n.Name))
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.s.Groups)) {
 		g := d.s.Groups[name]
@@ -111,12 +109,12 @@ func (d *Database) nodeLeave(c *pb.Command, k *pb.NodeLeave) *pb.Result {
 			continue // the group moves once the node has stopped
 		}
 		if n.State == pb.NodeState_NODE_STATE_UP && (g.Owner == n.Id || g.Migration.GetTo() == n.Id) {
-			return refuse(pb.Code_CODE_REFUSED, "node %s has %s: move it first with `clusterctl live-migrate %s`", n.Name, name, shell.Quote(name))
+			return refuse(pb.Code_CODE_REFUSED, catalog.NodeHasGroup.With(n.Name, name))
 		}
 	}
 	if !n.Leaving {
 		n.Leaving, n.Drain, n.Returning = true, nil, nil
-		d.event(c, Info, "node-leaving", n.Name, "node %s is being removed from the cluster", n.Name)
+		d.event(c, n.Name, catalog.NodeLeaving.With(n.Name))
 	}
 	return ok()
 }
@@ -134,8 +132,7 @@ func CheckHandOver(s *pb.State, node uint64) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
 		if n := s.Nodes[node]; drained != nil && s.Volumes[name].Coordinator == node && n.GetState() == pb.NodeState_NODE_STATE_UP {
-			return fmt.Errorf("%s cannot be removed, because it coordinates %s and all other nodes are drained: "+
-				"run `clusterctl node resume %s` first", n.Name, name, shell.Quote(drained.Name))
+			return catalog.LastCoordinator.Err(n.Name, name, drained.Name)
 		}
 	}
 	return nil
@@ -154,17 +151,17 @@ func (d *Database) otherRemains(id uint64) bool {
 func (d *Database) nodeSet(c *pb.Command, k *pb.NodeSet) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	if n == nil {
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	}
 	if k.Site != "" {
-		if err := CheckLabel(d.s, "site", k.Site); err != nil {
-			return refuse(pb.Code_CODE_INVALID, "%v", err)
+		if err := CodedCheckLabel(d.s, catalog.NounSite.With(), k.Site); err != nil {
+			return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 		}
 	}
 	if n.Site != k.Site {
 		n.Site = k.Site
 		// Avoid %q, whose output depends on the Unicode version of the build.
-		d.event(c, Info, "node-site", n.Name, "node %s is in site \"%s\"", n.Name, n.Site)
+		d.event(c, n.Name, catalog.NodeSite.With(n.Name, n.Site))
 	}
 	return ok()
 }
@@ -174,23 +171,23 @@ func (d *Database) nodeDown(c *pb.Command, k *pb.NodeDown) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
 	case n == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	case n.Epoch != k.Epoch:
-		return stale("node "+n.Name, n.Epoch, k.Epoch)
+		return stale(catalog.NamedNode.With(n.Name), n.Epoch, k.Epoch)
 	case n.State == pb.NodeState_NODE_STATE_DOWN:
 		if !k.SaidStopped && n.Fence.DoneMs == 0 && n.Fence.Fencer != k.Fencer && d.s.Nodes[k.Fencer] != nil {
 			n.Fence.Fencer = k.Fencer
-			d.event(c, d.warningUnlessPlanned(stoppedAsPlanned(n)), "fence-moved", n.Name, "%s fences %s now", d.nodeName(k.Fencer), n.Name)
+			d.eventAt(c, d.warningUnlessPlanned(stoppedAsPlanned(n)), n.Name, catalog.FenceMoved.With(d.nodeName(k.Fencer), n.Name))
 		}
 		if k.SaidStopped && n.Fence.DoneMs == 0 {
 			d.acceptStopReport(c, n, k.Unsettled)
 		}
 		return ok()
 	case !k.SaidStopped && disarmed(d.s) != nil:
-		return refuse(pb.Code_CODE_REFUSED, "the cluster is disarmed: %s is not declared dead", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.DisarmedNotDeclaredDead.With(n.Name))
 	}
 	n.State, n.Held = pb.NodeState_NODE_STATE_DOWN, ""
-	n.Fence = &pb.Fence{Epoch: n.Epoch, Fencer: k.Fencer, Reason: k.Reason, SinceMs: c.AtMs}
+	n.Fence = &pb.Fence{Epoch: n.Epoch, Fencer: k.Fencer, Reason: k.Reason, CodedReason: k.CodedReason, SinceMs: c.AtMs}
 	for _, name := range slices.Sorted(maps.Keys(d.s.Volumes)) {
 		if v := d.s.Volumes[name]; v.Formatted {
 			d.beginDiskFence(c, v, n)
@@ -208,14 +205,14 @@ func (d *Database) nodeDown(c *pb.Command, k *pb.NodeDown) *pb.Result {
 	d.cancelVolumeMoves(c, n.Id)
 	for _, g := range d.holdings.migrating(d.s) {
 		if g.Migration.To == n.Id {
-			d.endMigration(c, g, Warning, "its target "+n.Name+" went down")
+			d.endMigration(c, g, Warning, catalog.TargetWentDown.With(n.Name))
 		}
 	}
 	switch {
 	case k.SaidStopped:
 		d.acceptStopReport(c, n, k.Unsettled)
 	case n.Power.GetAlways() && !stoppedAsPlanned(n):
-		d.requestPowerOff(c, n, k.Reason)
+		d.requestPowerOff(c, n, k.CodedReason.Text(k.Reason))
 	}
 	return ok()
 }
@@ -225,9 +222,9 @@ func (d *Database) fenced(node, epoch uint64) (*pb.Node, *pb.Result) {
 	n := d.s.Nodes[node]
 	switch {
 	case n == nil:
-		return nil, refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", node)
+		return nil, refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(node))
 	case n.State != pb.NodeState_NODE_STATE_DOWN || n.Fence.Epoch != epoch:
-		return nil, stale("node "+n.Name, n.Epoch, epoch)
+		return nil, stale(catalog.NamedNode.With(n.Name), n.Epoch, epoch)
 	}
 	return n, nil
 }
@@ -241,7 +238,7 @@ func (d *Database) fenceProof(c *pb.Command, k *pb.FenceProof) *pb.Result {
 	case no != nil:
 		return no
 	case k.Proof == nil:
-		return refuse(pb.Code_CODE_INVALID, "the fencing proof for %s is empty", n.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.FenceProofEmpty.With(n.Name))
 	}
 	for _, p := range n.Fence.Proofs {
 		if p.Kind == k.Proof.Kind && p.Disk == k.Proof.Disk {
@@ -263,7 +260,7 @@ func (d *Database) settleFence(c *pb.Command, n *pb.Node) {
 	if n.Fence.DoneMs == 0 && (CannotWrite(n.Fence) && DoesNotAnswer(n.Fence) || mutant.On("one proof is enough")) {
 		n.Fence.DoneMs = max(c.AtMs, 1)
 		if !stoppedAsPlanned(n) {
-			d.event(c, Warning, "node-fenced", n.Name, "node %s can neither write nor run VMs: %s", n.Name, describeProofs(n.Fence))
+			d.event(c, n.Name, catalog.NodeFenced.With(n.Name, describeProofs(n.Fence)))
 		}
 	}
 }
@@ -289,24 +286,24 @@ func (d *Database) nodeUp(c *pb.Command, k *pb.NodeUp) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
 	case n == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	case n.Epoch != k.Epoch:
-		return stale("node "+n.Name, n.Epoch, k.Epoch)
+		return stale(catalog.NamedNode.With(n.Name), n.Epoch, k.Epoch)
 	case n.State != pb.NodeState_NODE_STATE_DOWN:
 		return ok()
 	case !fencedWhereReached(d.s, n):
-		return refuse(pb.Code_CODE_REFUSED, "node %s is not yet fenced", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NamedNodeNotFenced.With(n.Name))
 	case n.Leaving:
-		return refuse(pb.Code_CODE_REFUSED, "node %s is being removed from the cluster", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NodeBeingRemoved.With(n.Name))
 	case poweringOff(d.s, n):
-		return refuse(pb.Code_CODE_REFUSED, "the power of node %s is being cut", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.PowerBeingCut.With(n.Name))
 	case awaitsTakeover(d.s, n.Id):
-		return refuse(pb.Code_CODE_REFUSED, "the other nodes must first take over the volumes of node %s", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.VolumesNotTakenOver.With(n.Name))
 	}
 	d.leaveKeys(n)
 	n.State, n.Fence = pb.NodeState_NODE_STATE_UP, nil
 	n.Epoch++
-	d.event(c, Info, "node-up", n.Name, "node %s is up, at epoch %d", n.Name, n.Epoch)
+	d.event(c, n.Name, catalog.NodeUp.With(n.Name, n.Epoch))
 	for _, g := range d.holdings.of(n.Id).groups { // groups that no other node has taken over
 		if g.Owner == n.Id {
 			d.stopNoAutoStart(c, g, n.Name)
@@ -336,7 +333,7 @@ func awaitsTakeover(s *pb.State, id uint64) bool {
 func (d *Database) nodeReport(c *pb.Command, k *pb.NodeReport) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	if n == nil {
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	}
 	if k.Facts != nil {
 		n.Facts = k.Facts
@@ -350,7 +347,7 @@ func (d *Database) nodeReport(c *pb.Command, k *pb.NodeReport) *pb.Result {
 		if k.Unmonitored {
 			d.reportUnmonitored(c, n)
 		} else {
-			d.event(c, Info, "node-monitored", n.Name, "clusterd on %s answers again", n.Name)
+			d.event(c, n.Name, catalog.NodeMonitored.With(n.Name))
 		}
 	}
 	return ok()

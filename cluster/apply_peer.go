@@ -8,8 +8,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
-	"quorate/internal/shell"
 )
 
 // maxPeers limits the number of peer clusters for replication.
@@ -36,30 +37,28 @@ func (d *Database) applyPeer(c *pb.Command) *pb.Result {
 }
 
 func noPeer(name string) *pb.Result {
-	return refuse(pb.Code_CODE_NOT_FOUND, "there is no peer %q: see `clusterctl replica peer list`", name)
+	return refuse(pb.Code_CODE_NOT_FOUND, catalog.NoSuchPeer.With(name))
 }
 
 // peerAdd adds a peer, or updates the keys and addresses of an existing peer with that name.
 func (d *Database) peerAdd(c *pb.Command, k *pb.PeerAdd) *pb.Result {
 	p, invited := k.Peer, d.s.Invitation
-	if err := CheckNewLabel(d.s, "peer", p.GetName(), others(d.s.Peers, p.GetName())); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	if err := CodedCheckNewLabel(d.s, catalog.NounPeer.With(), p.GetName(), others(d.s.Peers, p.GetName())); err != nil {
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	was := d.s.Peers[p.Name]
 	switch {
 	case p.Name == d.s.Cluster.Name:
-		return refuse(pb.Code_CODE_REFUSED, "both clusters are named %s: rename one with `clusterctl cluster rename`", p.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.PeerHasSameName.With(p.Name))
 	case was == nil && len(d.s.Peers) >= maxPeers:
-		return refuse(pb.Code_CODE_REFUSED, "the cluster has %d peers, which is the limit: remove one with `clusterctl replica peer remove`",
-			maxPeers)
+		return refuse(pb.Code_CODE_REFUSED, catalog.TooManyPeers.With(maxPeers))
 	case k.Secret == nil:
 	case invited.GetPeer().GetId() != p.Id || !bytes.Equal(invited.GetSecret(), k.Secret) || c.AtMs > invited.GetUntilMs():
-		return refuse(pb.Code_CODE_REFUSED,
-			"the enrolment line was already used, or has expired: get a new one with `clusterctl replica peer enroll`")
+		return refuse(pb.Code_CODE_REFUSED, catalog.EnrolmentLineUsed.With())
 	default:
 		p.OwnKey, p.Volume, d.s.Invitation = invited.Peer.OwnKey, invited.Peer.Volume, nil
 	}
-	p.Unconfirmed, p.Silent, p.SilentMs = was.GetUnconfirmed(), "", 0
+	p.Unconfirmed, p.Silent, p.CodedSilent, p.SilentMs = was.GetUnconfirmed(), "", nil, 0
 	if was != nil && p.Bandwidth == 0 {
 		p.Bandwidth = was.Bandwidth
 	}
@@ -70,7 +69,7 @@ func (d *Database) peerAdd(c *pb.Command, k *pb.PeerAdd) *pb.Result {
 		d.s.Peers = map[string]*pb.Peer{}
 	}
 	d.s.Peers[p.Name] = p
-	d.event(c, Info, "peer-added", p.Name, "the cluster %s is a peer, whose replicas are kept on %s", p.Name, p.Volume)
+	d.event(c, p.Name, catalog.PeerAdded.With(p.Name, p.Volume))
 	return ok()
 }
 
@@ -80,8 +79,7 @@ func (d *Database) peerSet(c *pb.Command, k *pb.PeerSet) *pb.Result {
 	case p == nil:
 		return noPeer(k.Name)
 	case k.GetBandwidth() > maxRate || k.GetBandwidth() != 0 && k.GetBandwidth() < MinPeerBandwidth:
-		return refuse(pb.Code_CODE_INVALID, "the bandwidth must be between %d and %d bytes a second, or 0 for no limit",
-			MinPeerBandwidth, uint64(maxRate))
+		return refuse(pb.Code_CODE_INVALID, catalog.PeerBandwidthRange.With(MinPeerBandwidth, uint64(maxRate)))
 	}
 	if len(k.Addresses) > 0 {
 		p.Addresses = k.Addresses
@@ -89,7 +87,7 @@ func (d *Database) peerSet(c *pb.Command, k *pb.PeerSet) *pb.Result {
 	if k.Bandwidth != nil {
 		p.Bandwidth = *k.Bandwidth
 	}
-	d.event(c, Info, "peer-set", p.Name, "the settings of the peer %s were changed", p.Name)
+	d.event(c, p.Name, catalog.PeerSet.With(p.Name))
 	return ok()
 }
 
@@ -103,13 +101,12 @@ func (d *Database) peerRemove(c *pb.Command, k *pb.PeerRemove) *pb.Result {
 	}
 	for _, st := range Standings(d.s, k.Name) {
 		if st.Role != ended {
-			return refuse(pb.Code_CODE_REFUSED, "%s is replicated with %s: end that first with `clusterctl replica disable %s`",
-				st.Machine, k.Name, shell.Quote(st.Machine))
+			return refuse(pb.Code_CODE_REFUSED, catalog.PeerInUse.With(st.Machine, k.Name))
 		}
 	}
 	maps.DeleteFunc(d.s.Replicas, func(_ string, r *pb.Replica) bool { return r.Peer == k.Name })
 	delete(d.s.Peers, k.Name)
-	d.event(c, Info, "peer-removed", k.Name, "the cluster %s is no longer a peer", k.Name)
+	d.event(c, k.Name, catalog.PeerRemoved.With(k.Name))
 	return ok()
 }
 
@@ -181,7 +178,7 @@ func mergePeerStatus(r *pb.Replica, theirs *pb.ReplicaStanding) *pb.Replica {
 	case r.Role == ended && (!theyOwn || theirs.Generation >= r.Generation): // otherwise the peer has yet to learn that replication ended
 		return nil
 	case Sends(r) && theyOwn && theirs.Generation > r.Generation && !mutant.On("site failover ignored"):
-		r.Role, r.LocalNewest, r.Final, r.Point, r.Fault, r.Off = standby, true, false, nil, "", false
+		r.Role, r.LocalNewest, r.Final, r.Point, r.Fault, r.CodedFault, r.Off = standby, true, false, nil, "", nil, false
 	}
 	if r.Role == standby && theirs.GetRole() == standby && theirs.Generation > r.Generation {
 		r.LocalNewest = true // this record is from an old backup of the cluster, which has run the VM since
@@ -201,18 +198,17 @@ func (d *Database) peerHeard(c *pb.Command, k *pb.PeerHeard) *pb.Result {
 		return noPeer(k.Peer)
 	case k.ByPerson:
 		p.Unconfirmed = 0
-		d.event(c, Warning, "peer-confirmed", p.Name, "VMs that are replicated to %s may start, although it was not asked whether it runs them",
-			p.Name)
+		d.event(c, p.Name, catalog.PeerConfirmed.With(p.Name))
 		return ok()
 	case k.Silent != "" && p.Silent == "":
-		p.Silent, p.SilentMs = k.Silent, c.AtMs
-		d.event(c, Warning, "peer-lost", p.Name, "the peer %s cannot be reached: %s", p.Name, k.Silent)
+		p.Silent, p.CodedSilent, p.SilentMs = k.Silent, k.CodedSilent, c.AtMs
+		d.event(c, p.Name, catalog.PeerLost.With(p.Name, k.CodedSilent.Text(k.Silent)))
 		return ok()
 	case k.Silent != "":
 		return ok()
 	case k.Asked && p.Silent != "":
-		p.Silent, p.SilentMs = "", 0
-		d.event(c, Info, "peer-restored", p.Name, "the peer %s can be reached again", p.Name)
+		p.Silent, p.CodedSilent, p.SilentMs = "", nil, 0
+		d.event(c, p.Name, catalog.PeerRestored.With(p.Name))
 	}
 	if len(k.MachineTypes) > 0 {
 		p.MachineTypes = k.MachineTypes
@@ -238,13 +234,11 @@ func (d *Database) applyPeerStatus(c *pb.Command, r *pb.Replica, theirs *pb.Repl
 	}
 	d.s.Replicas[r.Machine] = next
 	if next.Conflict && !r.Conflict {
-		d.event(c, Error, "replica-conflict", r.Machine, "%s was failed over in both clusters. Stop it in the cluster whose data you want to "+
-			"discard, and run `clusterctl replica failover %s --force` in the other", r.Machine, shell.Quote(r.Machine))
+		d.event(c, r.Machine, catalog.ReplicaConflict.With(r.Machine))
 	}
 	if next.Role == standby && r.Role != standby {
 		next.SinceMs, next.Late = c.AtMs, false
-		d.event(c, Error, "replica-taken", r.Machine, "%s was failed over to the cluster %s, so it stays off here. "+
-			"Its disks here keep the unreplicated data until the VM is failed back", r.Machine, r.Peer)
+		d.event(c, r.Machine, catalog.ReplicaTaken.With(r.Machine, r.Peer))
 		d.backupsFollowFailover(c, r.Machine)
 		d.standDown(c, r)
 	}
@@ -258,7 +252,7 @@ func (d *Database) standDown(c *pb.Command, r *pb.Replica) {
 	}
 	d.dropReplicaJobs(g)
 	if g.Migration != nil {
-		d.endMigration(c, g, Warning, "it belongs to the cluster "+r.Peer)
+		d.endMigration(c, g, Warning, catalog.BelongsToPeer.With(r.Peer))
 	}
 	d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STOPPED, Hard: true})
 }

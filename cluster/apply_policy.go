@@ -2,15 +2,15 @@ package cluster
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // maxPolicyNodes, maxRuleGroups and maxRules limit the nodes in a policy, the groups in a rule and the number
@@ -29,11 +29,11 @@ func (d *Database) groupPolicySet(c *pb.Command, k *pb.GroupPolicySet) *pb.Resul
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	case len(k.Fields) == 0:
-		return refuse(pb.Code_CODE_INVALID, "no policy setting was given for %s", k.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.PolicySettingMissing.With(k.Name))
 	}
 	want := k.GetPolicy()
 	if want == nil {
@@ -58,16 +58,15 @@ func (d *Database) groupPolicySet(c *pb.Command, k *pb.GroupPolicySet) *pb.Resul
 		case "watch":
 			next.Watch = want.Watch
 		default:
-			return refuse(pb.Code_CODE_INVALID, "a policy has no field %q: it has %s", f, strings.Join(PolicyFields, ", "))
+			return refuse(pb.Code_CODE_INVALID, catalog.NoSuchPolicyField.With(f, message.ListOf(PolicyFields, ", ")))
 		}
 	}
 	if err := errors.Join(d.checkPolicy(next), d.checkAfter(g, next), checkWatch(next.Watch)); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	for _, node := range d.nodesOf(g) {
 		if len(next.Possible) > 0 && !slices.Contains(next.Possible, node) {
-			return refuse(pb.Code_CODE_REFUSED, "%s runs on %s, or is moving there, which would no longer be a possible owner: move it first",
-				g.Name, d.nodeName(node))
+			return refuse(pb.Code_CODE_REFUSED, catalog.OwnerNoLongerPossible.With(g.Name, d.nodeName(node)))
 		}
 	}
 	if res := d.refuseUnsatisfiable(g, next.Possible); res != nil {
@@ -78,7 +77,7 @@ func (d *Database) groupPolicySet(c *pb.Command, k *pb.GroupPolicySet) *pb.Resul
 	}
 	g.Policy = next
 	d.forgetOldFailovers(c, g)
-	d.event(c, Info, "group-policy", g.Name, "the policy of %s was changed: %s", g.Name, strings.Join(k.Fields, ", "))
+	d.event(c, g.Name, catalog.GroupPolicy.With(g.Name, message.ListOf(k.Fields, ", ")))
 	return ok()
 }
 
@@ -97,34 +96,34 @@ func (d *Database) nodesOf(g *pb.Group) []uint64 {
 func (d *Database) checkPolicy(p *pb.GroupPolicy) error {
 	for what, nodes := range map[string][]uint64{"preferred": p.Preferred, "possible": p.Possible} {
 		if len(nodes) > maxPolicyNodes {
-			return fmt.Errorf("%d %s owners are too many: at most %d", len(nodes), what, maxPolicyNodes)
+			return catalog.TooManyOwners.Err(len(nodes), what, maxPolicyNodes)
 		}
 		seen := map[uint64]bool{}
 		for _, id := range nodes {
 			if seen[id] {
-				return fmt.Errorf("%s is named twice among the %s owners", d.nodeName(id), what)
+				return catalog.OwnerNamedTwice.Err(d.nodeName(id), what)
 			}
 			seen[id] = true
 		}
 	}
 	for _, id := range p.Preferred {
 		if len(p.Possible) > 0 && !slices.Contains(p.Possible, id) {
-			return fmt.Errorf("%s cannot be a preferred owner, because it is not a possible owner", d.nodeName(id))
+			return catalog.PreferredNotPossible.Err(d.nodeName(id))
 		}
 	}
 	if len(p.Possible) > 0 && !slices.ContainsFunc(p.Possible, func(id uint64) bool { return d.s.Nodes[id] != nil }) {
-		return fmt.Errorf("no possible owner is a node of the cluster")
+		return catalog.NoPossibleOwner.Err()
 	}
 	period := time.Duration(p.FailoverPeriodMs) * time.Millisecond
 	switch {
 	case p.MaxFailovers > maxFailovers:
-		return fmt.Errorf("at most %d failovers can be counted, not %d", maxFailovers, p.MaxFailovers)
+		return catalog.TooManyFailovers.Err(maxFailovers, p.MaxFailovers)
 	case p.FailoverPeriodMs < 0 || p.FailoverPeriodMs > maxFailoverPeriod.Milliseconds():
-		return fmt.Errorf("failovers are counted within %v at most, not within %v", maxFailoverPeriod, period)
+		return catalog.FailoverPeriodTooLong.Err(maxFailoverPeriod, period)
 	case p.FailbackFrom > 23 || p.FailbackUntil > 23:
-		return fmt.Errorf("the hours of a failback are 0 to 23, not %d and %d", p.FailbackFrom, p.FailbackUntil)
+		return catalog.FailbackHoursRange.Err(p.FailbackFrom, p.FailbackUntil)
 	case p.Failback == pb.Failback_FAILBACK_WINDOW && p.FailbackFrom == p.FailbackUntil:
-		return fmt.Errorf("the failback window from %d to %d o'clock is empty", p.FailbackFrom, p.FailbackUntil)
+		return catalog.FailbackWindowEmpty.Err(p.FailbackFrom, p.FailbackUntil)
 	}
 	return nil
 }
@@ -134,12 +133,12 @@ func (d *Database) checkPolicy(p *pb.GroupPolicy) error {
 func (d *Database) refuseBarred(g *pb.Group, node uint64) *pb.Result {
 	why := notPossible(g, node)
 	if !isStopped(g) {
-		why = Barred(d.s, g, node)
+		why = CodedBarred(d.s, g, node)
 	}
-	if why == "" || g.Type == TypeCluster {
+	if why.IsZero() || g.Type == TypeCluster {
 		return nil
 	}
-	return refuse(pb.Code_CODE_REFUSED, "%s must not run on %s: %s", g.Name, d.nodeName(node), why)
+	return refuse(pb.Code_CODE_REFUSED, catalog.MustNotRunOnNode.With(g.Name, d.nodeName(node), why))
 }
 
 // recordFailover notes that a group moved to another node without a request. failed: the group
@@ -176,7 +175,7 @@ func (d *Database) stopNoAutoStart(c *pb.Command, g *pb.Group, node string) {
 	if g.Policy.GetPriority() != pb.Priority_PRIORITY_NO_AUTO_START || g.Desire != pb.Desire_DESIRE_STARTED {
 		return
 	}
-	d.cancelSave(c, g, node+" was lost")
+	d.cancelSave(c, g, catalog.NodeWasLost.With(node))
 	g.Desire, g.HardStop = pb.Desire_DESIRE_STOPPED, false
-	d.event(c, Warning, "group-not-started", g.Name, "%s stays off after the loss of %s: its priority is no-auto-start", g.Name, node)
+	d.event(c, g.Name, catalog.GroupNotStarted.With(g.Name, node))
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -34,18 +36,17 @@ func (d *Database) quotaIndex(tag string) int {
 // quotaSet creates a quota, or changes the limits that the command has.
 func (d *Database) quotaSet(c *pb.Command, k *pb.Quota) *pb.Result {
 	if k.GetTag() == "" {
-		return refuse(pb.Code_CODE_INVALID, "a quota needs a tag")
+		return refuse(pb.Code_CODE_INVALID, catalog.QuotaNeedsTag.With())
 	}
 	if err := CheckTags(k.Tag); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	q := &pb.Quota{Tag: k.Tag}
 	switch i := d.quotaIndex(k.Tag); {
 	case i >= 0:
 		q = d.s.Quotas[i]
 	case len(d.s.Quotas) >= maxQuotas:
-		return refuse(pb.Code_CODE_REFUSED, "there are already %d quotas, which is the limit: remove one with `clusterctl quota remove`",
-			maxQuotas)
+		return refuse(pb.Code_CODE_REFUSED, catalog.TooManyQuotas.With(maxQuotas))
 	default:
 		d.s.Quotas = append(d.s.Quotas, q)
 		slices.SortFunc(d.s.Quotas, func(a, b *pb.Quota) int { return strings.Compare(a.Tag, b.Tag) })
@@ -62,18 +63,18 @@ func (d *Database) quotaSet(c *pb.Command, k *pb.Quota) *pb.Result {
 	if k.Priority != nil {
 		q.Priority = k.Priority
 	}
-	d.event(c, Info, "quota-set", q.Tag, "the quota of the tag %s was set", q.Tag)
+	d.event(c, q.Tag, catalog.QuotaSet.With(q.Tag))
 	return ok()
 }
 
 func (d *Database) quotaRemove(c *pb.Command, k *pb.QuotaRemove) *pb.Result {
 	i := d.quotaIndex(k.Tag)
 	if i < 0 {
-		return refuse(pb.Code_CODE_NOT_FOUND, "the tag %q has no quota: see `clusterctl quota list`", k.Tag)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NoSuchQuota.With(k.Tag))
 	}
 	tag := d.s.Quotas[i].Tag
 	d.s.Quotas = slices.Delete(d.s.Quotas, i, i+1)
-	d.event(c, Info, "quota-removed", tag, "the quota of the tag %s was removed", tag)
+	d.event(c, tag, catalog.QuotaRemoved.With(tag))
 	return ok()
 }
 

@@ -2,11 +2,11 @@ package cluster
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // groupRename renames a VM and updates all references to it. Historical records keep the old name.
@@ -14,13 +14,13 @@ func (d *Database) groupRename(c *pb.Command, k *pb.GroupRename) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("machine", k.Name)
+		return notFound(catalog.VMUnknown.With(k.Name))
 	case g.Type != TypeVM:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not a VM, and keeps its name", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.RenameNeedsVM.With(g.Name))
 	case !isStopped(g) || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not off: stop it first with `clusterctl vm stop %s`", g.Name, shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED, catalog.StopVMFirst.With(g.Name))
 	case g.Saved != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s is saved: start it and shut it down first", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.RenameOfSavedVM.With(g.Name))
 	}
 	if res := cmp.Or(d.admitAtOnce(c, g.Name, opRename), d.admitAtOnce(c, k.NewName, opCreate)); res != nil {
 		return res
@@ -28,8 +28,8 @@ func (d *Database) groupRename(c *pb.Command, k *pb.GroupRename) *pb.Result {
 	if res := cmp.Or(refuseReplicated(d.s, g.Name, false), refuseReplicated(d.s, k.NewName, false)); res != nil {
 		return res
 	}
-	if err := CheckNewLabel(d.s, "VM or group", k.NewName, others(d.s.Groups, g.Name)); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	if err := CodedCheckNewLabel(d.s, catalog.NounVMOrGroup.With(), k.NewName, others(d.s.Groups, g.Name)); err != nil {
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	d.renameInBackups(c, g, k.NewName)
 	delete(d.s.Groups, g.Name)
@@ -51,7 +51,7 @@ func (d *Database) groupRename(c *pb.Command, k *pb.GroupRename) *pb.Result {
 		}
 	}
 	d.renameInLists(k.Name, k.NewName)
-	d.event(c, Info, "group-renamed", g.Name, "%s is now named %s", k.Name, k.NewName)
+	d.event(c, g.Name, catalog.GroupRenamed.With(k.Name, k.NewName))
 	return ok()
 }
 
@@ -65,7 +65,7 @@ func replace(names []string, old, with string) {
 // changing the VM's directory.
 func KeepsName(s *pb.State, name string) error {
 	if res := refuseReplicated(s, name, false); res != nil {
-		return errors.New(res.Message)
+		return res.CodedMessage.Text(res.Message).Err()
 	}
 	if g := s.Groups[name]; g != nil && checkpointsBusy(g) {
 		return CheckOperation(s, name, opRename)
@@ -76,7 +76,7 @@ func KeepsName(s *pb.State, name string) error {
 // CheckRemovable returns an error if a VM cannot leave the cluster because it is replicated.
 func CheckRemovable(s *pb.State, name string) error {
 	if res := refuseReplicated(s, name, true); res != nil && s.Groups[name] != nil {
-		return errors.New(res.Message)
+		return res.CodedMessage.Text(res.Message).Err()
 	}
 	return nil
 }

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // Limits of VM replication. The store can read a chain of one week of hourly restore points.
@@ -45,15 +46,14 @@ func (d *Database) withReplica(machine string, do func(*pb.Replica) *pb.Result) 
 	if r := d.s.Replicas[machine]; r != nil && r.Role != ended {
 		return do(r)
 	}
-	return refuse(pb.Code_CODE_NOT_FOUND, "%q is not replicated: see `clusterctl replica list`", machine)
+	return refuse(pb.Code_CODE_NOT_FOUND, catalog.NotReplicated.With(machine))
 }
 
 // refuseReplicated refuses an operation that would separate a VM from its replica. A copy of a VM that runs
 // at the other site may be removed.
 func refuseReplicated(s *pb.State, name string, removes bool) *pb.Result {
 	if r := s.Replicas[name]; Sends(r) || r.GetRole() == standby && !removes {
-		return refuse(pb.Code_CODE_REFUSED, "%s is replicated with %s: end that first with `clusterctl replica disable %s`",
-			name, r.Peer, shell.Quote(name))
+		return refuse(pb.Code_CODE_REFUSED, catalog.PeerInUse.With(name, r.Peer))
 	}
 	return nil
 }
@@ -61,18 +61,16 @@ func refuseReplicated(s *pb.State, name string, removes bool) *pb.Result {
 func refuseTimes(everyMS, keepMS int64) *pb.Result {
 	switch {
 	case everyMS < MinReplicaEvery.Milliseconds() || everyMS > MaxReplicaEvery.Milliseconds():
-		return refuse(pb.Code_CODE_INVALID, "a VM cannot be replicated every %d s: choose a time from %v to %v",
-			everyMS/1000, MinReplicaEvery, MaxReplicaEvery)
+		return refuse(pb.Code_CODE_INVALID, catalog.ReplicationIntervalRange.With(everyMS/1000, MinReplicaEvery, MaxReplicaEvery))
 	case keepMS < 0 || keepMS > MaxReplicaKeep.Milliseconds():
-		return refuse(pb.Code_CODE_INVALID,
-			"the restore points of a replica cannot be kept for %d h: choose up to 7 days, and use backups for more", keepMS/3600_000)
+		return refuse(pb.Code_CODE_INVALID, catalog.ReplicaRetentionRange.With(keepMS/3600_000))
 	}
 	return nil
 }
 
 func (d *Database) putReplica(r *pb.Replica) *pb.Result {
 	if d.s.Replicas[r.Machine] == nil && len(d.s.Replicas) >= maxReplicas {
-		return refuse(pb.Code_CODE_REFUSED, "the cluster replicates %d VMs, which is the limit", maxReplicas)
+		return refuse(pb.Code_CODE_REFUSED, catalog.TooManyReplicas.With(maxReplicas))
 	}
 	if d.s.Replicas == nil {
 		d.s.Replicas = map[string]*pb.Replica{}
@@ -87,13 +85,13 @@ func (d *Database) replicaEnable(c *pb.Command, k *pb.ReplicaEnable) *pb.Result 
 	g, r := d.s.Groups[k.Machine], d.s.Replicas[k.Machine]
 	switch {
 	case g == nil:
-		return notFound("group", k.Machine)
+		return notFound(catalog.NoSuchGroup.With(k.Machine))
 	case g.Type != TypeVM:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not a VM: only VMs are replicated", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.ReplicationNeedsVM.With(g.Name))
 	case d.s.Peers[k.Peer] == nil:
 		return noPeer(k.Peer)
 	case r.GetRole() == standby:
-		return refuse(pb.Code_CODE_REFUSED, "%s cannot be replicated from here: %s", g.Name, replicaHolds(d.s, g.Name))
+		return refuse(pb.Code_CODE_REFUSED, catalog.NotReplicableFromHere.With(g.Name, replicaHolds(d.s, g.Name)))
 	case Sends(r) && r.Peer != k.Peer:
 		return refuseReplicated(d.s, g.Name, false)
 	}
@@ -108,7 +106,7 @@ func (d *Database) replicaEnable(c *pb.Command, k *pb.ReplicaEnable) *pb.Result 
 		return res
 	}
 	r.Role, r.Final, r.EveryMs, r.KeepMs = primary, false, k.EveryMs, k.KeepMs
-	d.event(c, Info, "replica-enabled", g.Name, "%s is replicated to %s every %v", g.Name, r.Peer, time.Duration(r.EveryMs)*time.Millisecond)
+	d.event(c, g.Name, catalog.ReplicaEnabled.With(g.Name, r.Peer, time.Duration(r.EveryMs)*time.Millisecond))
 	return ok()
 }
 
@@ -123,7 +121,7 @@ func (d *Database) replicaDisable(c *pb.Command, r *pb.Replica) *pb.Result {
 	} else {
 		delete(d.s.Replicas, r.Machine)
 	}
-	d.event(c, Info, "replica-disabled", r.Machine, "%s is no longer replicated with %s", r.Machine, r.Peer)
+	d.event(c, r.Machine, catalog.ReplicaDisabled.With(r.Machine, r.Peer))
 	return ok()
 }
 
@@ -131,7 +129,7 @@ func (d *Database) dropReplicaJobs(g *pb.Group) {
 	if b := g.Backups; b != nil {
 		b.Jobs = slices.DeleteFunc(b.Jobs, func(j *pb.BackupJob) bool { return IsReplicaTarget(j.Target) })
 		if IsReplicaTarget(b.Attempt.GetTarget()) {
-			interruptBackup(g, "it is no longer sent")
+			d.interruptBackup(g, catalog.NoLongerSent.With())
 		}
 	}
 }
@@ -140,7 +138,7 @@ func (d *Database) dropReplicaJobs(g *pb.Group) {
 func (d *Database) replicaDue(c *pb.Command, r *pb.Replica) *pb.Result {
 	g := d.s.Groups[r.Machine]
 	if g == nil || !Sends(r) {
-		return refuse(pb.Code_CODE_REFUSED, "%s is sent by the cluster %s: run the command there", r.Machine, r.Peer)
+		return refuse(pb.Code_CODE_REFUSED, catalog.SentByPeer.With(r.Machine, r.Peer))
 	}
 	r.DueMs = c.AtMs
 	d.queueBackup(c, g, replicaPrefix+r.Peer, "")
@@ -151,18 +149,18 @@ func (d *Database) replicaDue(c *pb.Command, r *pb.Replica) *pb.Result {
 func (d *Database) replicaLate(c *pb.Command, r *pb.Replica) *pb.Result {
 	if lag, limit := ReplicaLag(r, c.AtMs); lag > limit && !r.Late {
 		r.Late = true
-		d.event(c, Error, "replica-late", r.Machine, "the replica of %s is %v behind%s",
-			r.Machine, lag.Round(time.Second), withReason(cmp.Or(r.Fault, d.s.Peers[r.Peer].GetSilent())))
+		d.event(c, r.Machine, catalog.ReplicaLate.With(r.Machine, lag.Round(time.Second),
+			withReason(cmp.Or(r.CodedFault.Text(r.Fault), d.s.Peers[r.Peer].GetCodedSilent().Text(d.s.Peers[r.Peer].GetSilent())))))
 	}
 	return ok()
 }
 
 // recordReplicaPoint records the newest restore point of a replica.
 func (d *Database) recordReplicaPoint(c *pb.Command, r *pb.Replica, p *pb.BackupPoint, off bool) {
-	r.Point, r.Off, r.Fault = p, off, ""
+	r.Point, r.Off, r.Fault, r.CodedFault = p, off, "", nil
 	if lag, limit := ReplicaLag(r, c.AtMs); r.Late && lag <= limit {
 		r.Late = false
-		d.event(c, Info, "replica-current", r.Machine, "the replica of %s is current again", r.Machine)
+		d.event(c, r.Machine, catalog.ReplicaCurrent.With(r.Machine))
 	}
 }
 
@@ -176,8 +174,8 @@ func (d *Database) replicaSent(c *pb.Command, g *pb.Group, a *pb.BackupAttempt, 
 	case k.Point != nil:
 		d.recordReplicaPoint(c, r, k.Point, a.Off)
 		r.Job, r.Final = job.Id, r.Role == leaving && a.Off && a.Interrupted == ""
-	case k.Failed && a.Interrupted == "" && BackupWaits(d.s, g) == "":
-		r.Job, r.Fault = job.Id, k.Reason
+	case k.Failed && a.Interrupted == "" && CodedBackupWaits(d.s, g).IsZero():
+		r.Job, r.Fault, r.CodedFault = job.Id, k.Reason, k.CodedReason
 	default:
 		d.queueBackup(c, g, job.Target, "")
 	}
@@ -190,8 +188,8 @@ func (d *Database) replicaReceive(c *pb.Command, k *pb.ReplicaReceive) *pb.Resul
 	if d.s.Peers[k.Peer] == nil {
 		return noPeer(k.Peer)
 	}
-	if err := CheckLabel(d.s, "machine", theirs.GetMachine()); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	if err := CodedCheckLabel(d.s, catalog.NounMachine.With(), theirs.GetMachine()); err != nil {
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if res := refuseTimes(theirs.EveryMs, theirs.KeepMs); res != nil {
 		return res
@@ -199,17 +197,18 @@ func (d *Database) replicaReceive(c *pb.Command, k *pb.ReplicaReceive) *pb.Resul
 	r := d.s.Replicas[theirs.Machine]
 	switch {
 	case r == nil && (k.Point != nil || k.Fault != ""):
-		return refuse(pb.Code_CODE_REFUSED, "the replica of %s was removed from %s meanwhile", theirs.Machine, here)
-	case r == nil && CheckNewLabel(d.s, "machine", theirs.Machine, others(d.s.Groups, "")) != nil, r != nil && r.Peer != k.Peer:
-		return refuse(pb.Code_CODE_REFUSED, "%s has another VM named %s: rename or delete one of them", here, theirs.Machine)
+		return refuse(pb.Code_CODE_REFUSED, catalog.ReplicaRemovedMeanwhile.With(theirs.Machine, here))
+	case r == nil && CodedCheckNewLabel(d.s, catalog.NounMachine.With(), theirs.Machine, others(d.s.Groups, "")) != nil, r != nil &&
+		r.Peer != k.Peer:
+		return refuse(pb.Code_CODE_REFUSED, catalog.ReplicaNameTaken.With(here, theirs.Machine))
 	case r == nil:
 		r = &pb.Replica{Machine: theirs.Machine, Peer: k.Peer, Role: standby, SinceMs: c.AtMs}
 		if res := d.putReplica(r); res.Code != pb.Code_CODE_OK {
 			return res
 		}
-		d.event(c, Info, "replica-enabled", r.Machine, "%s is replicated from %s", r.Machine, r.Peer)
+		d.event(c, r.Machine, catalog.ReplicaEnabledIncoming.With(r.Machine, r.Peer))
 	case r.Role != standby || theirs.Generation < r.Generation:
-		return refuse(pb.Code_CODE_REFUSED, "%s was failed over to %s", r.Machine, here)
+		return refuse(pb.Code_CODE_REFUSED, catalog.AlreadyFailedOver.With(r.Machine, here))
 	}
 	r.Generation, r.EveryMs, r.KeepMs, r.Abandoned = theirs.Generation, theirs.EveryMs, theirs.KeepMs, false
 	r.PeerScheduled = theirs.Scheduled
@@ -217,7 +216,7 @@ func (d *Database) replicaReceive(c *pb.Command, k *pb.ReplicaReceive) *pb.Resul
 		d.recordReplicaPoint(c, r, k.Point, k.Off)
 		r.LocalNewest = false
 	} else if k.Fault != "" {
-		r.Fault = k.Fault
+		r.Fault, r.CodedFault = k.Fault, nil
 	}
 	return ok()
 }
@@ -227,26 +226,25 @@ func (d *Database) replicaLeave(c *pb.Command, r *pb.Replica, k *pb.ReplicaLeave
 	g := d.s.Groups[r.Machine]
 	switch {
 	case g == nil || !Sends(r):
-		return refuse(pb.Code_CODE_REFUSED, "%s does not belong to %s", r.Machine, d.s.Cluster.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.DoesNotBelongToCluster.With(r.Machine, d.s.Cluster.Name))
 	case k.Cancel != "":
 		if r.Role == leaving {
 			r.Role, r.Final = primary, false
-			d.event(c, Warning, "replica-stays", r.Machine, "%s stays in this cluster, because its failover to %s has failed: %s",
-				r.Machine, r.Peer, k.Cancel)
+			d.event(c, r.Machine, catalog.ReplicaStays.With(r.Machine, r.Peer, k.CodedCancel.Text(k.Cancel)))
 			if r.Ran {
 				d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STARTED})
 			}
 		}
 	case k.Done && !r.Final:
-		return refuse(pb.Code_CODE_REFUSED, "the last restore point of %s has not been sent", r.Machine)
+		return refuse(pb.Code_CODE_REFUSED, catalog.LastPointNotSent.With(r.Machine))
 	case k.Done:
 		r.Role, r.LocalNewest, r.SinceMs, r.Final = standby, true, c.AtMs, false
 		d.dropReplicaJobs(g)
-		d.event(c, Info, "replica-handed-over", r.Machine, "%s is off, and belongs to the cluster %s now", r.Machine, r.Peer)
+		d.event(c, r.Machine, catalog.ReplicaHandedOver.With(r.Machine, r.Peer))
 		d.backupsFollowFailover(c, r.Machine)
 	case r.Role == leaving:
 	case g.Saved != nil || g.Saving != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s is saved, and its memory is not replicated: start it first", r.Machine)
+		return refuse(pb.Code_CODE_REFUSED, catalog.FailoverOfSavedVM.With(r.Machine))
 	case g.Checkpoints.GetRequest() != nil:
 		return refuseCheckpointsBusy(d.s, g)
 	default:
@@ -254,7 +252,7 @@ func (d *Database) replicaLeave(c *pb.Command, r *pb.Replica, k *pb.ReplicaLeave
 		if res := d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STOPPED}); res.Code != pb.Code_CODE_OK {
 			return res
 		}
-		r.Role, r.Ran, r.Fault = leaving, ran, ""
+		r.Role, r.Ran, r.Fault, r.CodedFault = leaving, ran, "", nil
 	}
 	return ok()
 }
@@ -262,7 +260,7 @@ func (d *Database) replicaLeave(c *pb.Command, r *pb.Replica, k *pb.ReplicaLeave
 // replicaTake makes this cluster the primary of a VM whose disks are already in its directory.
 func (d *Database) replicaTake(c *pb.Command, r *pb.Replica, k *pb.ReplicaTake) *pb.Result {
 	if r.Role != standby && !r.Conflict {
-		return refuse(pb.Code_CODE_REFUSED, "%s already belongs to this cluster", r.Machine)
+		return refuse(pb.Code_CODE_REFUSED, catalog.AlreadyBelongsHere.With(r.Machine))
 	}
 	d.aliveNow(c)
 	d.s.Replicas[r.Machine] = &pb.Replica{
@@ -270,11 +268,11 @@ func (d *Database) replicaTake(c *pb.Command, r *pb.Replica, k *pb.ReplicaTake) 
 		Decided:       d.s.Peers[r.Peer].GetUnconfirmed(),
 		PeerScheduled: r.PeerScheduled,
 	}
-	level, how := Info, "without loss"
+	level, how := Info, catalog.WithoutLoss.With()
 	if k.Forced {
-		level, how = Warning, "by force, with "+k.From
+		level, how = Warning, catalog.ByForce.With(k.From)
 	}
-	d.event(c, level, "replica-failed-over", r.Machine, "%s was failed over from %s to this cluster %s", r.Machine, r.Peer, how)
+	d.eventAt(c, level, r.Machine, catalog.ReplicaFailedOver.With(r.Machine, r.Peer, how))
 	d.backupsFollowFailover(c, r.Machine)
 	return ok()
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,7 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -31,11 +31,11 @@ var ResourceFields = []string{"needs", "looks-alive", "is-alive", "timeout", "re
 func (d *Database) requireRole(name string) *pb.Result {
 	switch g := d.s.Groups[name]; {
 	case g == nil:
-		return notFound("group", name)
+		return notFound(catalog.NoSuchGroup.With(name))
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	case g.Type != TypeRole:
-		return refuse(pb.Code_CODE_REFUSED, "%s is a VM and has no resources: create a group for them with `clusterctl group create`", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.VMHasNoResources.With(g.Name))
 	}
 	return nil
 }
@@ -46,30 +46,30 @@ func (d *Database) resourceSet(c *pb.Command, k *pb.ResourceSet) *pb.Result {
 	}
 	g, want := d.s.Groups[k.Group], k.Resource
 	if want == nil {
-		return refuse(pb.Code_CODE_INVALID, "the command for %s names no resource", g.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.ResourceCommandEmpty.With(g.Name))
 	}
 	i := slices.IndexFunc(g.Resources, func(r *pb.Resource) bool { return r.Name == want.Name })
 	next := &pb.Resource{Name: want.Name, Type: want.Type, Settings: map[string]string{}}
 	switch {
 	case k.Add && i >= 0:
-		return refuse(pb.Code_CODE_REFUSED, "%s already has a resource %s", g.Name, want.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.ResourceExists.With(g.Name, want.Name))
 	case !k.Add && i < 0:
-		return notFound("resource of "+g.Name, want.Name)
+		return notFound(catalog.NoSuchResource.With(g.Name, want.Name))
 	case k.Add && len(g.Resources) >= maxResources:
-		return refuse(pb.Code_CODE_REFUSED, "%s has %d resources, which is the limit", g.Name, maxResources)
+		return refuse(pb.Code_CODE_REFUSED, catalog.TooManyResources.With(g.Name, maxResources))
 	case !k.Add:
 		next = proto.Clone(g.Resources[i]).(*pb.Resource)
 		if want.Type != "" && want.Type != next.Type {
-			return refuse(pb.Code_CODE_REFUSED, "%s is of type %s: remove it, and add another", next.Name, next.Type)
+			return refuse(pb.Code_CODE_REFUSED, catalog.ResourceTypeFixed.With(next.Name, next.Type))
 		}
 	}
 	if k.Add {
 		if err := checkNewResource(d.s, g, next.Name); err != nil {
-			return refuse(pb.Code_CODE_INVALID, "%v", err)
+			return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 		}
 	}
 	if err := mergeResource(next, want, k.Fields); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	all := slices.Clone(g.Resources)
 	if k.Add {
@@ -78,19 +78,17 @@ func (d *Database) resourceSet(c *pb.Command, k *pb.ResourceSet) *pb.Result {
 		all[i] = next
 	}
 	if err := d.checkResource(g, next, all); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%s: %s", next.Name, strings.ReplaceAll(err.Error(), "\n", "; "))
+		return refuse(pb.Code_CODE_INVALID, catalog.WithCause.With(next.Name, strings.ReplaceAll(err.Error(), "\n", "; ")))
 	}
 	if !k.Add {
 		if fixed := changesFixed(g.Resources[i], next); fixed != "" {
-			return refuse(pb.Code_CODE_REFUSED, "%s of %s cannot be changed after it was added: "+
-				"add another resource with `clusterctl resource add %s`, and copy the data to it", fixed, next.Name, shell.Quote(g.Name))
+			return refuse(pb.Code_CODE_REFUSED, catalog.ResourceSettingFixed.With(fixed, next.Name, g.Name))
 		}
 	}
 	// A resource's policy may change at any time, but its settings and dependencies only while the group is
 	// off.
 	if !k.Add && !isSettledOff(g) && (len(want.Settings) > 0 || slices.Contains(k.Fields, "needs")) {
-		return refuse(pb.Code_CODE_REFUSED, "%s is %s: stop it first with `clusterctl group stop %s`; the check and restart settings of %s can "+
-			"be changed at any time", g.Name, GroupStateOf(g.Status.GetState()), shell.Quote(g.Name), next.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.ResourceChangeNeedsStop.With(g.Name, GroupStateOf(g.Status.GetState()), next.Name))
 	}
 	if lun := LUNOf(d.s, next); lun != nil && k.Add {
 		if res := d.checkDiskClaim(lun, k.Claim); res != nil {
@@ -99,11 +97,11 @@ func (d *Database) resourceSet(c *pb.Command, k *pb.ResourceSet) *pb.Result {
 		lun.Role, lun.Claim = pb.DiskRole_DISK_ROLE_GROUP, nil
 	}
 	g.Resources, g.Volume = all, volumeOf(all)
-	word := "changed"
 	if k.Add {
-		word = "added"
+		d.event(c, g.Name, catalog.ResourceAdded.With(next.Name, g.Name, CodedDescribeResource(next)))
+	} else {
+		d.event(c, g.Name, catalog.ResourceChanged.With(next.Name, g.Name, CodedDescribeResource(next)))
 	}
-	d.event(c, Info, "resource-"+word, g.Name, "%s of %s was %s: %s", next.Name, g.Name, word, DescribeResource(next))
 	return ok()
 }
 
@@ -141,7 +139,7 @@ func mergeResource(r, want *pb.Resource, fields []string) error {
 		case "stays":
 			to.Stays = p.GetStays()
 		default:
-			return fmt.Errorf("a resource has no field %q: it has %s", f, strings.Join(ResourceFields, ", "))
+			return catalog.NoSuchResourceField.Err(f, message.ListOf(ResourceFields, ", "))
 		}
 	}
 	if r.Policy = to; proto.Equal(to, &pb.ResourcePolicy{}) {
@@ -165,7 +163,7 @@ func (d *Database) checkResource(g *pb.Group, r *pb.Resource, all []*pb.Resource
 		parts = append(parts, ResourceOf(other))
 	}
 	if len(r.Needs) > maxNeeds {
-		errs = append(errs, fmt.Errorf("it needs %d resources, and the limit is %d", len(r.Needs), maxNeeds))
+		errs = append(errs, catalog.TooManyDependencies.Err(len(r.Needs), maxNeeds))
 	}
 	errs = append(errs, resources.CheckNeeds(parts))
 	p := r.GetPolicy()
@@ -173,14 +171,14 @@ func (d *Database) checkResource(g *pb.Group, r *pb.Resource, all []*pb.Resource
 		"looks-alive": p.GetLooksAliveMs(), "is-alive": p.GetIsAliveMs(), "timeout": p.GetTimeoutMs(), "period": p.GetRestartPeriodMs(),
 	} {
 		if span := time.Duration(ms) * time.Millisecond; ms != 0 && (span < minCheck || span > maxSpan) {
-			errs = append(errs, fmt.Errorf("%s is %v at least and %v at most, not %v", what, minCheck, maxSpan, span))
+			errs = append(errs, catalog.ResourceTimeRange.Err(what, minCheck, maxSpan, span))
 		}
 	}
 	if ms := p.GetRestartDelayMs(); ms < 0 || ms > maxSpan.Milliseconds() {
-		errs = append(errs, fmt.Errorf("delay is %v at most", maxSpan))
+		errs = append(errs, catalog.ResourceDelayTooLong.Err(maxSpan))
 	}
 	if p.GetMaxRestarts() > maxFailovers {
-		errs = append(errs, fmt.Errorf("at most %d restarts can be counted", maxFailovers))
+		errs = append(errs, catalog.TooManyRestarts.Err(maxFailovers))
 	}
 	if errors.Join(errs...) == nil {
 		errs = append(errs, d.checkUses(g, r, all, typ))
@@ -192,7 +190,7 @@ func (d *Database) checkResource(g *pb.Group, r *pb.Resource, all []*pb.Resource
 // or belongs to another resource.
 func (d *Database) checkUses(g *pb.Group, r *pb.Resource, all []*pb.Resource, typ resources.Type) error {
 	if typ.Needs != "" && !slices.ContainsFunc(all, func(o *pb.Resource) bool { return o.Type == typ.Needs && needs(r, o.Name) }) {
-		return fmt.Errorf("it needs a resource of type %s in its group: name one with --needs", typ.Needs)
+		return catalog.DependencyMissing.Err(typ.Needs)
 	}
 	for _, s := range typ.Settings {
 		value := r.Settings[s.Name]
@@ -200,8 +198,7 @@ func (d *Database) checkUses(g *pb.Group, r *pb.Resource, all []*pb.Resource, ty
 			continue
 		}
 		if group, other := d.conflicting(g, r, s); other != "" {
-			return fmt.Errorf("%s=%s belongs to the resource %s of %s: change that one with `clusterctl resource set %s %s`, or choose another %s",
-				s.Name, value, other, group, shell.Quote(group), shell.Quote(other), s.Name)
+			return catalog.ResourceValueTaken.Err(s.Name, value, other, group)
 		}
 		var err error
 		switch s.Use {
@@ -243,7 +240,7 @@ func checkPath(r *pb.Resource, path string, all []*pb.Resource) error {
 	for _, disk := range all {
 		mount := settingFor(disk, resources.UseMount)
 		if mount != "" && strings.HasPrefix(path+"/", mount+"/") && !needs(r, disk.Name) {
-			return fmt.Errorf("%s is on the disk %s: name that with --needs", path, disk.Name)
+			return catalog.PathNeedsDisk.Err(path, disk.Name)
 		}
 	}
 	return nil
@@ -328,11 +325,11 @@ func (d *Database) freeLUNs(gone ...*pb.Resource) {
 func (d *Database) checkVolume(g *pb.Group, name string, all []*pb.Resource) error {
 	switch v := d.s.Volumes[name]; {
 	case v == nil:
-		return fmt.Errorf("there is no volume %q: see %s", name, lists["volume"])
+		return catalog.NoSuchVolume.Err(name)
 	case wantsClosed(v):
-		return fmt.Errorf("%s is in maintenance, or being removed", name)
+		return catalog.VolumeClosedOrRemoved.Err(name)
 	case volumeOf(all) != name:
-		return fmt.Errorf("the other disks of %s are on %s: all disks of a group must be on the same volume", g.Name, volumeOf(all))
+		return catalog.DisksOnDifferentVolumes.Err(g.Name, volumeOf(all))
 	}
 	return nil
 }
@@ -341,10 +338,10 @@ func (d *Database) checkVolume(g *pb.Group, name string, all []*pb.Resource) err
 func (d *Database) checkLUN(r *pb.Resource) error {
 	lun := LUNOf(d.s, r)
 	if lun == nil {
-		return fmt.Errorf("there is no disk %q: see `clusterctl disk list`", settingFor(r, resources.UseLUN))
+		return catalog.NoSuchDisk.Err(settingFor(r, resources.UseLUN))
 	}
 	if lun.Role != pb.DiskRole_DISK_ROLE_AVAILABLE && lun.Role != pb.DiskRole_DISK_ROLE_GROUP {
-		return fmt.Errorf("%s is already in use, as %s: choose an available disk (`clusterctl disk list`)", lun.Name, RoleOf(lun.Role))
+		return catalog.GroupDiskInUse.Err(lun.Name, RoleOf(lun.Role))
 	}
 	return nil
 }
@@ -352,10 +349,10 @@ func (d *Database) checkLUN(r *pb.Resource) error {
 // checkAddress returns why a group of resources cannot have an address.
 func (d *Database) checkAddress(ip string) error {
 	if ip == d.s.Cluster.Address {
-		return fmt.Errorf("%s is the address of the cluster: choose another", ip)
+		return catalog.AddressOfCluster.Err(ip)
 	}
 	if _, res := d.networkFor(ip); res != nil {
-		return errors.New(res.Message)
+		return res.CodedMessage.Text(res.Message).Err()
 	}
 	return nil
 }
@@ -368,15 +365,13 @@ func (d *Database) resourceRemove(c *pb.Command, k *pb.ResourceRemove) *pb.Resul
 	i := slices.IndexFunc(g.Resources, func(r *pb.Resource) bool { return r.Name == k.Name })
 	switch {
 	case i < 0:
-		return notFound("resource of "+g.Name, k.Name)
+		return notFound(catalog.NoSuchResource.With(g.Name, k.Name))
 	case !isSettledOff(g):
-		return refuse(pb.Code_CODE_REFUSED, "%s is %s: stop it first with `clusterctl group stop %s`",
-			g.Name, GroupStateOf(g.Status.GetState()), shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED, catalog.GroupMustBeStopped.With(g.Name, GroupStateOf(g.Status.GetState())))
 	}
 	for _, r := range g.Resources {
 		if needs(r, k.Name) {
-			return refuse(pb.Code_CODE_REFUSED, "%s needs %s: change that first with `clusterctl resource set %s %s --needs`",
-				r.Name, k.Name, shell.Quote(g.Name), shell.Quote(r.Name))
+			return refuse(pb.Code_CODE_REFUSED, catalog.ResourceNeeded.With(r.Name, k.Name, g.Name))
 		}
 	}
 	d.freeLUNs(g.Resources[i])
@@ -385,21 +380,26 @@ func (d *Database) resourceRemove(c *pb.Command, k *pb.ResourceRemove) *pb.Resul
 	if g.Status != nil {
 		g.Status.Resources = slices.DeleteFunc(g.Status.Resources, func(r *pb.ResourceStatus) bool { return r.Name == k.Name })
 	}
-	d.event(c, Info, "resource-removed", g.Name, "%s of %s was removed", k.Name, g.Name)
+	d.event(c, g.Name, catalog.ResourceRemoved.With(k.Name, g.Name))
 	return ok()
 }
 
 // DescribeResource returns a resource in one line, without secrets.
 func DescribeResource(r *pb.Resource) string {
-	out := r.Type
+	return CodedDescribeResource(r).String()
+}
+
+// CodedDescribeResource is DescribeResource for texts with codes.
+func CodedDescribeResource(r *pb.Resource) message.Text {
+	out := message.Plain(r.Type)
 	typ, _ := resources.TypeNamed(r.Type) // a type from a later version is described by its name only
 	for _, s := range typ.Settings {
 		if value := r.Settings[s.Name]; s.Brief && value != "" {
-			out += " " + value
+			out = message.Concat(out, catalog.AfterSpace.With(value))
 		}
 	}
 	if needs := NeedsOf(r); needs != "" {
-		out += ", needs " + needs
+		out = message.Concat(out, catalog.ResourceNeeds.With(needs))
 	}
 	return out
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // nodeResume ends the drain of a node. Groups that were stopped or saved for it start again on the
@@ -12,15 +13,15 @@ func (d *Database) nodeResume(c *pb.Command, k *pb.NodeResume) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
 	case n == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	case !draining(n):
-		return refuse(pb.Code_CODE_REFUSED, "%s is neither drained nor being drained", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NodeNotDrained.With(n.Name))
 	}
 	was := n.Drain
 	n.Drain = nil
 	for _, g := range d.holdings.migrating(d.s) {
 		if m := g.Migration; m.From == n.Id && m.Drain && !m.Begun {
-			d.endMigration(c, g, Info, "the drain of "+n.Name+" was ended")
+			d.endMigration(c, g, Info, catalog.DrainWasEnded.With(n.Name))
 		}
 	}
 	for _, name := range was.Held {
@@ -34,7 +35,7 @@ func (d *Database) nodeResume(c *pb.Command, k *pb.NodeResume) *pb.Result {
 	if k.Failback && len(all) > 0 {
 		n.Returning = &pb.Returning{SinceMs: max(c.AtMs, 1), Groups: away, Volumes: volumes}
 	}
-	d.event(c, Info, "node-resumed", n.Name, "%s", describeResume(n, all, k.Failback))
+	d.event(c, n.Name, catalog.NodeResumed.With(describeResume(n, all, k.Failback)))
 	return ok()
 }
 
@@ -44,14 +45,14 @@ func (d *Database) startAfterDrain(c *pb.Command, n *pb.Node, name string) {
 	if g == nil {
 		return
 	}
-	d.cancelSave(c, g, "the drain of "+n.Name+" was ended")
+	d.cancelSave(c, g, catalog.DrainWasEnded.With(n.Name))
 	if g.Owner != n.Id && isStopped(g) && activeStorageMove(g) == nil && d.up(n.Id) && d.refuseTakeover(g) == nil {
-		d.changeOwner(c, g, n.Id, n.Name+" was drained and is in use again")
+		d.changeOwner(c, g, n.Id, catalog.DrainedNodeInUseAgain.With(n.Name))
 	}
 	if g.Desire != pb.Desire_DESIRE_STARTED {
 		d.recordStart(g)
 		g.Desire = pb.Desire_DESIRE_STARTED
-		d.event(c, Info, "group-wanted", g.Name, "%s will be started: it was stopped for the drain of %s", g.Name, n.Name)
+		d.event(c, g.Name, catalog.GroupWantedStartedAfterDrain.With(g.Name, n.Name))
 	}
 	d.allowStart(g)
 }
@@ -60,14 +61,13 @@ func (d *Database) startAfterDrain(c *pb.Command, n *pb.Node, name string) {
 func (d *Database) nodeReturned(c *pb.Command, k *pb.NodeReturned) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	if n.GetReturning() == nil {
-		return refuse(pb.Code_CODE_STALE, "nothing is moving back to node %d", k.Node)
+		return refuse(pb.Code_CODE_STALE, catalog.NothingMovesBack.With(k.Node))
 	}
 	n.Returning = nil
 	level := Info
 	if len(k.Stay) > 0 {
 		level = Warning
 	}
-	d.event(c, level, "node-returned", n.Name, "the return of VMs and volumes to %s has ended%s",
-		n.Name, withNames("these stay on the nodes that have them now: ", k.Stay))
+	d.eventAt(c, level, n.Name, catalog.NodeReturned.With(n.Name, withNames(catalog.ListStay.With(), k.Stay)))
 	return ok()
 }

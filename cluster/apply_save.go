@@ -2,11 +2,11 @@ package cluster
 
 import (
 	"cmp"
-	"fmt"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
-	"quorate/internal/shell"
 )
 
 // A VM's memory is valid either in a file on its volume or in one process, never in both. The commands below
@@ -18,7 +18,7 @@ func (d *Database) groupSave(c *pb.Command, k *pb.GroupSave) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	}
@@ -39,16 +39,15 @@ func (d *Database) groupSave(c *pb.Command, k *pb.GroupSave) *pb.Result {
 func (d *Database) refuseSave(g *pb.Group) *pb.Result {
 	switch busy := d.admit(nil, g.Name, opSave); {
 	case g.Type == TypeRole:
-		return refuse(pb.Code_CODE_REFUSED, "%s is a group of resources: only a VM can be saved", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.SaveNeedsVM.With(g.Name))
 	case busy != nil:
 		return busy
 	case g.Saved != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s is already saved: continue it with `clusterctl vm start`", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.AlreadySaved.With(g.Name))
 	case !d.up(g.Owner):
-		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.OwnerOfVMDown.With(d.nodeName(g.Owner), g.Name))
 	case !isOnline(g) && !pausedOnRequest(g):
-		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s): only a running VM can be saved",
-			g.Name, GroupStateOf(g.Status.GetState()))
+		return refuse(pb.Code_CODE_REFUSED, catalog.SaveNeedsRunningVM.With(g.Name, GroupStateOf(g.Status.GetState())))
 	}
 	return nil
 }
@@ -59,13 +58,13 @@ func (d *Database) refuseTarget(g *pb.Group, to uint64) *pb.Result {
 	case to == 0:
 		return nil
 	case d.s.Nodes[to] == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", to)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(to))
 	case !d.up(to):
-		return refuse(pb.Code_CODE_REFUSED, "%s is down", d.nodeName(to))
+		return refuse(pb.Code_CODE_REFUSED, catalog.CheckedNodeDown.With(d.nodeName(to)))
 	case to == g.Owner:
-		return refuse(pb.Code_CODE_REFUSED, "%s is already on %s", g.Name, d.nodeName(to))
+		return refuse(pb.Code_CODE_REFUSED, catalog.AlreadyOnNode.With(g.Name, d.nodeName(to)))
 	case !mounted(d.s, g, to):
-		return refuse(pb.Code_CODE_REFUSED, "%s does not reach %s, the volume of %s", d.nodeName(to), unmountedVolume(d.s, g, to), g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.TargetLacksVolume.With(d.nodeName(to), unmountedVolume(d.s, g, to), g.Name))
 	}
 	if res := cmp.Or(d.refuseDraining(to), d.refuseQuarantined(to, g.Owner)); res != nil {
 		return res
@@ -75,41 +74,41 @@ func (d *Database) refuseTarget(g *pb.Group, to uint64) *pb.Result {
 
 func (d *Database) beginSave(c *pb.Command, g *pb.Group, to uint64) {
 	d.s.NextSave++
-	g.Saving, g.NotSaved = &pb.Saving{Id: d.s.NextSave, To: to}, ""
+	g.Saving, g.NotSaved, g.CodedNotSaved = &pb.Saving{Id: d.s.NextSave, To: to}, "", nil
 	if to == 0 {
-		d.event(c, Info, "group-saving", g.Name, "%s is being saved", g.Name)
+		d.event(c, g.Name, catalog.GroupSaving.With(g.Name))
 		return
 	}
 	d.recordRuleNode(g, to)
 	d.s.NextMigration++
 	g.Saving.Move = d.s.NextMigration
-	d.event(c, Info, "group-saving", g.Name, "%s is being saved, and will continue on %s", g.Name, d.nodeName(to))
+	d.event(c, g.Name, catalog.GroupSavingToMove.With(g.Name, d.nodeName(to)))
 }
 
 // cancelSave cancels a save that is requested or in progress, if any.
-func (d *Database) cancelSave(c *pb.Command, g *pb.Group, reason string) {
+func (d *Database) cancelSave(c *pb.Command, g *pb.Group, reason message.Text) {
 	if g.Saving == nil {
 		return
 	}
 	to := g.Saving.To
-	g.Saving, g.NotSaved = nil, reason
+	g.Saving, g.NotSaved, g.CodedNotSaved = nil, reason.String(), d.coded(reason)
 	if to == 0 {
 		d.forgetHeld(g.Name)
 	}
 	d.recordSetback(g, to, reason)
 	d.failTask(g, opSave, reason)
-	d.event(c, Warning, "group-not-saved", g.Name, "%s was not saved: %s", g.Name, reason)
+	d.event(c, g.Name, catalog.GroupNotSaved.With(g.Name, reason))
 }
 
 func (d *Database) groupSaveEnd(c *pb.Command, k *pb.GroupSaveEnd) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case g.Saving.GetId() != k.Id || k.Id == 0:
-		return refuse(pb.Code_CODE_STALE, "save %d of %s has ended", k.Id, g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.SaveHasEnded.With(k.Id, g.Name))
 	}
-	d.cancelSave(c, g, k.Reason)
+	d.cancelSave(c, g, k.CodedReason.Text(k.Reason))
 	return ok()
 }
 
@@ -118,11 +117,11 @@ func (d *Database) groupSaveEnd(c *pb.Command, k *pb.GroupSaveEnd) *pb.Result {
 func (d *Database) refuseStaleOwner(g *pb.Group, epoch, nodeEpoch uint64) *pb.Result {
 	switch {
 	case g.Epoch != epoch:
-		return stale("group "+g.Name, g.Epoch, epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, epoch)
 	case !d.up(g.Owner):
-		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.OwnerOfVMDown.With(d.nodeName(g.Owner), g.Name))
 	case d.s.Nodes[g.Owner].Epoch != nodeEpoch:
-		return stale("node "+d.nodeName(g.Owner), d.s.Nodes[g.Owner].Epoch, nodeEpoch)
+		return stale(catalog.NamedNode.With(d.nodeName(g.Owner)), d.s.Nodes[g.Owner].Epoch, nodeEpoch)
 	}
 	return nil
 }
@@ -131,9 +130,9 @@ func (d *Database) groupSaved(c *pb.Command, k *pb.GroupSaved) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case g.Saving.GetId() != k.Id || k.Id == 0:
-		return refuse(pb.Code_CODE_STALE, "save %d of %s has ended", k.Id, g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.SaveHasEnded.With(k.Id, g.Name))
 	}
 	if res := d.refuseStaleOwner(g, k.Epoch, k.NodeEpoch); res != nil {
 		return res
@@ -143,7 +142,7 @@ func (d *Database) groupSaved(c *pb.Command, k *pb.GroupSaved) *pb.Result {
 	if g.Saved.To == 0 {
 		g.Desire, g.HardStop = pb.Desire_DESIRE_STOPPED, false
 	}
-	d.event(c, Info, "group-saved", g.Name, "%s is saved, with %d bytes of state on %s", g.Name, k.Size, g.Volume)
+	d.event(c, g.Name, catalog.GroupSaved.With(g.Name, k.Size, g.Volume))
 	return ok()
 }
 
@@ -156,25 +155,25 @@ func (d *Database) handOverSaved(c *pb.Command, g *pb.Group) {
 	}
 	g.Saved.To = 0
 	if res := d.refuseTarget(g, to); res != nil {
-		g.NotSaved = res.Message
-		d.event(c, Warning, "group-not-moved", g.Name, "%s continues on %s instead: %s", g.Name, d.nodeName(g.Owner), res.Message)
+		g.NotSaved, g.CodedNotSaved = res.Message, res.CodedMessage
+		d.event(c, g.Name, catalog.GroupNotMoved.With(g.Name, d.nodeName(g.Owner), res.CodedMessage.Text(res.Message)))
 		return
 	}
 	g.Saved.From = g.Owner
-	d.changeOwner(c, g, to, "it was saved to continue there")
+	d.changeOwner(c, g, to, catalog.SavedToContinue.With())
 }
 
 // describeMove returns the event text for a group that got another owner or, if from is 0, the same owner
 // again.
-func describeMove(d *Database, group string, from, to uint64, why string) string {
+func describeMove(d *Database, group string, from, to uint64, why message.Text) message.Text {
 	if from == 0 {
-		return fmt.Sprintf("%s restarts from its disk on %s: %s", group, d.nodeName(to), why)
+		return catalog.RestartsFromDisk.With(group, d.nodeName(to), why)
 	}
-	return fmt.Sprintf("%s moved from %s to %s: %s", group, d.nodeName(from), d.nodeName(to), why)
+	return catalog.MovedBetweenNodes.With(group, d.nodeName(from), d.nodeName(to), why)
 }
 
 // changeOwner gives a VM without a process to another node.
-func (d *Database) changeOwner(c *pb.Command, g *pb.Group, to uint64, why string) {
+func (d *Database) changeOwner(c *pb.Command, g *pb.Group, to uint64, why message.Text) {
 	from := g.Owner
 	g.Owner = to
 	g.Epoch++
@@ -182,23 +181,21 @@ func (d *Database) changeOwner(c *pb.Command, g *pb.Group, to uint64, why string
 	d.recordMove(g.Name, from, to)
 	d.recordRuleNode(g, to)
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: to, Epoch: g.Epoch, AtMs: c.AtMs}
-	d.event(c, Info, "group-moved", g.Name, "%s", describeMove(d, g.Name, from, to, why))
+	d.event(c, g.Name, catalog.GroupMovedSaved.With(describeMove(d, g.Name, from, to, why)))
 }
 
 // restoreFailed handles a saved VM that could not resume on its owner. If it was saved for a quick migration,
 // it returns to its previous node. An unusable saved state is not retried without a request.
-func (d *Database) restoreFailed(c *pb.Command, g *pb.Group, useless bool, why string) {
+func (d *Database) restoreFailed(c *pb.Command, g *pb.Group, useless bool, why message.Text) {
 	from := g.Saved.From
 	g.Saved.From = 0
 	switch {
 	case from != 0 && from != g.Owner && d.up(from) && !draining(d.s.Nodes[from]):
-		g.NotSaved = fmt.Sprintf("it could not continue on %s: %s", d.nodeName(g.Owner), why)
-		d.changeOwner(c, g, from, g.NotSaved)
+		g.NotSaved, g.CodedNotSaved = d.split(catalog.CouldNotContinue.With(d.nodeName(g.Owner), why))
+		d.changeOwner(c, g, from, g.CodedNotSaved.Text(g.NotSaved))
 	case useless:
-		g.Saved.Fault, g.Desire, g.HardStop = why, pb.Desire_DESIRE_STOPPED, false
-		d.event(c, Error, "group-state-refused", g.Name,
-			"the saved state of %s cannot be used, and is kept: %s. Try again with `clusterctl vm start %s`, "+
-				"or discard it with `clusterctl vm discard-state %s` to start from the disk", g.Name, why, shell.Quote(g.Name), shell.Quote(g.Name))
+		g.Saved.Fault, g.Saved.CodedFault, g.Desire, g.HardStop = why.String(), d.coded(why), pb.Desire_DESIRE_STOPPED, false
+		d.event(c, g.Name, catalog.GroupStateRefused.With(g.Name, why))
 	}
 }
 
@@ -206,8 +203,7 @@ func (d *Database) restoreFailed(c *pb.Command, g *pb.Group, useless bool, why s
 // process with its memory ended before it was reported to run.
 func (d *Database) recordColdStart(c *pb.Command, g *pb.Group) {
 	if g.Resumed != 0 {
-		d.event(c, Warning, "group-state-lost", g.Name,
-			"%s starts from its disk, as after a loss of power: its saved state was already used, and the process that used it has ended", g.Name)
+		d.event(c, g.Name, catalog.GroupStateLost.With(g.Name))
 	}
 	g.Resumed = 0
 }
@@ -217,13 +213,13 @@ func (d *Database) groupResume(c *pb.Command, k *pb.GroupResume) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case g.Saved.GetId() != k.Id || k.Id == 0:
-		return refuse(pb.Code_CODE_STALE, "the saved state %d of %s was already used", k.Id, g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.SavedStateUsed.With(k.Id, g.Name))
 	case g.Saved.Attempt != k.Attempt:
-		return refuse(pb.Code_CODE_STALE, "attempt %d to restore %s has ended", k.Attempt, g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.ResumeAttemptEnded.With(k.Attempt, g.Name))
 	case g.Desire != pb.Desire_DESIRE_STARTED:
-		return refuse(pb.Code_CODE_REFUSED, "%s is meant to stay off", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.MeantToStayOff.With(g.Name))
 	}
 	if res := d.refuseStaleOwner(g, k.Epoch, k.NodeEpoch); res != nil {
 		return res
@@ -232,7 +228,7 @@ func (d *Database) groupResume(c *pb.Command, k *pb.GroupResume) *pb.Result {
 		g.Saved = nil
 	}
 	g.Resumed = g.Epoch
-	d.event(c, Info, "group-resumed", g.Name, "%s continues on %s from its saved state", g.Name, d.nodeName(g.Owner))
+	d.event(c, g.Name, catalog.GroupResumed.With(g.Name, d.nodeName(g.Owner)))
 	return ok()
 }
 
@@ -240,14 +236,13 @@ func (d *Database) groupDiscard(c *pb.Command, k *pb.GroupDiscard) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case g.Saved == nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s has no saved state", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NoSavedState.With(g.Name))
 	}
 	id := g.Saved.Id
 	g.Saved, g.Restarts, g.NotBeforeMs = nil, 0, 0
-	d.event(c, d.warningUnlessPlanned(true), "group-discarded", g.Name,
-		"the saved state of %s is discarded: it starts from its disk", g.Name)
+	d.eventAt(c, d.warningUnlessPlanned(true), g.Name, catalog.GroupDiscarded.With(g.Name))
 	return &pb.Result{Number: id}
 }
 
@@ -256,16 +251,15 @@ func (d *Database) groupMove(c *pb.Command, k *pb.GroupMove) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	case g.Desire != pb.Desire_DESIRE_STOPPED || !isStopped(g):
-		return refuse(pb.Code_CODE_REFUSED, "%s is not off (it is %s): move a running VM with `clusterctl live-migrate %s`",
-			g.Name, GroupStateOf(g.Status.GetState()), shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED, catalog.MoveNeedsStoppedVM.With(g.Name, GroupStateOf(g.Status.GetState())))
 	case copyingStorage(g):
 		return d.admit(c, g.Name, opMigration)
 	case k.To == 0:
-		return refuse(pb.Code_CODE_INVALID, "the command to move %s names no node", g.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.MoveCommandEmpty.With(g.Name))
 	}
 	if res := d.refuseTarget(g, k.To); res != nil {
 		return res
@@ -273,6 +267,6 @@ func (d *Database) groupMove(c *pb.Command, k *pb.GroupMove) *pb.Result {
 	if res := d.refuseTakeover(g); res != nil {
 		return res
 	}
-	d.changeOwner(c, g, k.To, cmp.Or(k.Reason, "an administrator requested it"))
+	d.changeOwner(c, g, k.To, cmp.Or(k.CodedReason.Text(k.Reason), catalog.AdministratorRequested.With()))
 	return ok()
 }

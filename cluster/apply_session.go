@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // maxSessions limits the sessions of one user. The one that was used least recently ends first.
@@ -122,7 +123,7 @@ func (d *Database) accessEnd(c *pb.Command, k *pb.AccessEnd) *pb.Result {
 		}
 	}
 	if revoked > 0 {
-		d.event(c, Info, "user-signed-out", k.User, "%d of the access files of %s stopped working on request", revoked, k.User)
+		d.event(c, k.User, catalog.UserSignedOutAccessFiles.With(revoked, k.User))
 	}
 	return ok()
 }
@@ -137,16 +138,14 @@ func (d *Database) signInPolicySet(c *pb.Command, k *pb.SignInPolicySet) *pb.Res
 	if k.Policy != nil {
 		proto.Merge(d.s.SignInPolicy, k.Policy)
 	}
-	d.event(c, Info, "sign-in-policy-set", d.s.GetCluster().GetName(),
-		"the lowest role that needs a second factor is now %s, and the idle timeout of sessions is %s",
-		UserRoleWord(SecondFactorFrom(d.s)), IdleTimeout(d.s))
+	d.event(c, d.s.GetCluster().GetName(), catalog.SignInPolicySet.With(UserRoleWord(SecondFactorFrom(d.s)), IdleTimeout(d.s)))
 	return ok()
 }
 
 // consoleKeySet accepts one key for each CA, so that nodes may propose one at the same time.
 func (d *Database) consoleKeySet(k *pb.ConsoleKey) *pb.Result {
 	if len(k.Seed) == 0 {
-		return refuse(pb.Code_CODE_INVALID, "the command to set the key of the console has no key")
+		return refuse(pb.Code_CODE_INVALID, catalog.ConsoleKeyMissing.With())
 	}
 	if k.Authority == OldestAuthority(d.s) && k.Authority != d.s.ConsoleKey.GetAuthority() {
 		d.s.ConsoleKey = proto.CloneOf(k)

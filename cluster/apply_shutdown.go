@@ -2,9 +2,12 @@ package cluster
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
 )
 
@@ -31,16 +34,16 @@ func shutdownOf(s *pb.State) *pb.Shutdown { return s.GetCluster().GetShutdown() 
 func shuttingDown(s *pb.State) bool { return shutdownOf(s) != nil && shutdownOf(s).Phase < phaseHigh }
 
 // shutdownHolds returns why a shutdown keeps a group from starting, or an empty string.
-func shutdownHolds(s *pb.State, g *pb.Group) string {
+func shutdownHolds(s *pb.State, g *pb.Group) message.Text {
 	switch x := shutdownOf(s); {
 	case x == nil || mutant.On("starts during a shutdown"):
-		return ""
+		return message.Text{}
 	case x.Phase < phaseHigh:
-		return inShutdown
+		return catalog.BecauseShutDown.With()
 	case priorityRank(g) > int(x.Phase-phaseHigh):
-		return "groups of higher priority start first after the shutdown"
+		return catalog.HigherPrioritiesFirst.With()
 	}
-	return ""
+	return message.Text{}
 }
 
 // refuseInShutdown refuses the operations that would start a process or delay a shutdown.
@@ -48,8 +51,7 @@ func refuseInShutdown(s *pb.State, name string, op pb.Operation) *pb.Result {
 	if !shuttingDown(s) || !operations[op].refusedInShutdown {
 		return nil
 	}
-	return refuse(pb.Code_CODE_REFUSED, "%s cannot be %s, because %s: call that off with `clusterctl cluster shutdown --cancel`",
-		name, operations[op].participle, inShutdown)
+	return refuse(pb.Code_CODE_REFUSED, catalog.RefusedInShutdown.With(name, operations[op].participle))
 }
 
 func (d *Database) applyShutdown(c *pb.Command) *pb.Result {
@@ -64,9 +66,9 @@ func (d *Database) applyShutdown(c *pb.Command) *pb.Result {
 		return d.shutdownNodeBack(c, k.ShutdownNodeBack)
 	case *pb.Command_ShutdownCancel:
 		if !shuttingDown(d.s) {
-			return refuse(pb.Code_CODE_REFUSED, "the cluster is not shut down")
+			return refuse(pb.Code_CODE_REFUSED, catalog.ClusterNotShutDown.With())
 		}
-		d.restartAfterShutdown(c, "the shutdown was called off")
+		d.restartAfterShutdown(c, catalog.ShutdownCalledOff.With())
 		return ok()
 	}
 	return nil
@@ -75,7 +77,7 @@ func (d *Database) applyShutdown(c *pb.Command) *pb.Result {
 // shutdownBegin begins a shutdown, or joins the one in progress: every server may request it when its UPS runs low.
 func (d *Database) shutdownBegin(c *pb.Command, k *pb.ShutdownBegin) *pb.Result {
 	if len(k.Why) > maxWhyBytes || checkOneLine(k.Why) != nil {
-		return refuse(pb.Code_CODE_INVALID, "the reason %.40q must be one line of at most %d bytes", k.Why, maxWhyBytes)
+		return refuse(pb.Code_CODE_INVALID, catalog.ReasonTooLong.With(fmt.Sprintf("%.40q", k.Why), maxWhyBytes))
 	}
 	if shuttingDown(d.s) {
 		shutdownOf(d.s).Stop = k.Stop
@@ -91,16 +93,16 @@ func (d *Database) shutdownBegin(c *pb.Command, k *pb.ShutdownBegin) *pb.Result 
 		}
 	}
 	d.s.Cluster.Shutdown = x
-	d.event(c, Warning, "cluster-shutdown", d.s.Cluster.Name, "the cluster is being shut down%s", withReason(k.Why))
+	d.event(c, d.s.Cluster.Name, catalog.ClusterShutdownBegun.With(withReason(message.Plain(k.Why))))
 	for _, g := range d.groupsMatching(func(g *pb.Group) bool { return g.Type != TypeCluster }) {
-		d.cancelStorageMove(c, g, inShutdown)
+		d.cancelStorageMove(c, g, catalog.BecauseShutDown.With())
 		switch {
 		case g.Saving.GetTo() != 0:
-			d.cancelSave(c, g, inShutdown)
+			d.cancelSave(c, g, catalog.BecauseShutDown.With())
 		case g.Migration.GetBegun():
 			g.Migration.Cancel = true
 		case g.Migration != nil:
-			d.endMigration(c, g, Info, inShutdown)
+			d.endMigration(c, g, Info, catalog.BecauseShutDown.With())
 		}
 	}
 	return &pb.Result{Number: x.Id}
@@ -108,7 +110,7 @@ func (d *Database) shutdownBegin(c *pb.Command, k *pb.ShutdownBegin) *pb.Result 
 
 func (d *Database) refuseStaleShutdown(id uint64) *pb.Result {
 	if x := shutdownOf(d.s); x == nil || x.Id != id {
-		return refuse(pb.Code_CODE_STALE, "shutdown %d has ended", id)
+		return refuse(pb.Code_CODE_STALE, catalog.ShutdownHasEnded.With(id))
 	}
 	return nil
 }
@@ -118,15 +120,15 @@ func (d *Database) shutdownHold(c *pb.Command, k *pb.ShutdownHold) *pb.Result {
 	g := d.s.Groups[k.Group]
 	switch {
 	case d.refuseStaleShutdown(k.Id) != nil || !shuttingDown(d.s):
-		return refuse(pb.Code_CODE_STALE, "shutdown %d has ended", k.Id)
+		return refuse(pb.Code_CODE_STALE, catalog.ShutdownHasEnded.With(k.Id))
 	case g == nil:
-		return notFound("group", k.Group)
+		return notFound(catalog.NoSuchGroup.With(k.Group))
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	case g.Epoch != k.Epoch:
-		return stale("group "+g.Name, g.Epoch, k.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	case g.Desire != pb.Desire_DESIRE_STARTED || g.Saving != nil || g.Saved.GetTo() != 0:
-		return refuse(pb.Code_CODE_STALE, "%s is already being stopped or saved", g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.AlreadyStoppingOrSaving.With(g.Name))
 	}
 	if k.Save {
 		if res := d.refuseSave(g); res != nil {
@@ -138,7 +140,7 @@ func (d *Database) shutdownHold(c *pb.Command, k *pb.ShutdownHold) *pb.Result {
 			return res
 		}
 		g.Desire, g.HardStop, g.StopTimeoutMs, g.Restarts, g.NotBeforeMs = pb.Desire_DESIRE_STOPPED, false, 0, 0, 0
-		d.event(c, Info, "group-wanted", g.Name, "%s will be stopped: %s", g.Name, inShutdown)
+		d.event(c, g.Name, catalog.GroupWantedStoppedForShutdown.With(g.Name))
 	}
 	g.HeldByShutdown = true
 	return ok()
@@ -150,17 +152,16 @@ func (d *Database) shutdownAdvance(c *pb.Command, k *pb.ShutdownAdvance) *pb.Res
 	}
 	switch x := shutdownOf(d.s); {
 	case k.Phase <= x.Phase, k.Phase > phaseHigh && x.Phase < phaseHigh:
-		return refuse(pb.Code_CODE_STALE, "shutdown %d is in another phase", k.Id)
+		return refuse(pb.Code_CODE_STALE, catalog.ShutdownInOtherPhase.With(k.Id))
 	case k.Phase == phaseDown:
 		if running := RunningInShutdown(d.s); len(running) > 0 {
-			return refuse(pb.Code_CODE_STALE, "%s still runs", someNames(running))
+			return refuse(pb.Code_CODE_STALE, catalog.StillRuns.With(someNames(running)))
 		}
 		x.Phase, x.TookMs = phaseDown, max(c.AtMs-x.SinceMs, 1)
 		d.s.Cluster.SaveRate = cmp.Or(measuredSaveRate(d.s), d.s.Cluster.SaveRate)
-		d.event(c, Info, "cluster-shutdown", d.s.Cluster.Name, "the cluster is shut down after %s: the servers can be switched off",
-			seconds(time.Duration(x.TookMs)*time.Millisecond))
+		d.event(c, d.s.Cluster.Name, catalog.ClusterShutdownDone.With(seconds(time.Duration(x.TookMs)*time.Millisecond)))
 	case k.Phase == phaseHigh:
-		d.restartAfterShutdown(c, "the servers have restarted")
+		d.restartAfterShutdown(c, catalog.ServersHaveRestarted.With())
 	case k.Phase >= phaseEnded:
 		d.s.Cluster.Shutdown = nil
 	default:
@@ -185,14 +186,14 @@ func (d *Database) shutdownNodeBack(c *pb.Command, k *pb.ShutdownNodeBack) *pb.R
 }
 
 // restartAfterShutdown requests the start of the groups that the shutdown has saved or stopped.
-func (d *Database) restartAfterShutdown(c *pb.Command, why string) {
+func (d *Database) restartAfterShutdown(c *pb.Command, why message.Text) {
 	shutdownOf(d.s).Phase = phaseHigh
-	d.event(c, Info, "cluster-shutdown", d.s.Cluster.Name, "%s: the VMs and groups start again, high priorities first", why)
+	d.event(c, d.s.Cluster.Name, catalog.ClusterShutdownEnded.With(why))
 	for _, g := range d.groupsMatching(func(g *pb.Group) bool { return g.HeldByShutdown }) {
 		g.HeldByShutdown = false
 		d.cancelSave(c, g, why)
 		if v := d.s.Volumes[ClosedVolume(d.s, g)]; v != nil {
-			d.event(c, Warning, "group-not-started", g.Name, "%s stays off after the shutdown: %s is in maintenance", g.Name, v.Name)
+			d.event(c, g.Name, catalog.GroupNotStartedMaintenance.With(g.Name, v.Name))
 			continue
 		}
 		d.recordStart(g)

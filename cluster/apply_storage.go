@@ -6,6 +6,8 @@ import (
 	"maps"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/quorum"
 )
 
@@ -15,7 +17,7 @@ const FirstWitness = 1 << 32
 func (d *Database) diskAdd(c *pb.Command, k *pb.DiskAdd) *pb.Result {
 	n := k.Disk
 	if n == nil || n.Id == "" {
-		return refuse(pb.Code_CODE_INVALID, "the disk has no identity (VPD page 0x83): the SAN must give it one")
+		return refuse(pb.Code_CODE_INVALID, catalog.DiskWithoutIdentity.With())
 	}
 	have := d.s.Disks[n.Id]
 	if have == nil {
@@ -24,7 +26,7 @@ func (d *Database) diskAdd(c *pb.Command, k *pb.DiskAdd) *pb.Result {
 		}
 		have = &pb.Disk{Id: n.Id, Role: pb.DiskRole_DISK_ROLE_AVAILABLE, Name: fmt.Sprintf("Cluster Disk %d", len(d.s.Disks)+1)}
 		d.s.Disks[n.Id] = have
-		d.event(c, Info, "disk-added", have.Name, "%s is %s, %d MiB", have.Name, n.Id, n.Size>>20)
+		d.event(c, have.Name, catalog.DiskAdded.With(have.Name, n.Id, n.Size>>20))
 	}
 	have.Serial, have.Size, have.Url, have.Product = n.Serial, n.Size, n.Url, n.Product
 	if have.NodeUrls == nil {
@@ -54,20 +56,18 @@ func (d *Database) diskClaim(_ *pb.Command, k *pb.DiskClaim) *pb.Result {
 	disk := d.s.Disks[k.Disk]
 	switch old := disk.GetClaim(); {
 	case disk == nil:
-		return notFound("disk", k.Disk)
+		return notFound(catalog.NoSuchDisk.With(k.Disk))
 	case k.Claim.GetId() == 0:
-		return refuse(pb.Code_CODE_INVALID, "the claim on %s has no id", disk.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.DiskClaimWithoutID.With(disk.Name))
 	case k.Release:
 		if old.GetId() == k.Claim.Id {
 			disk.Claim = nil
 		}
 		return ok()
 	case disk.Role != pb.DiskRole_DISK_ROLE_AVAILABLE:
-		return refuse(pb.Code_CODE_REFUSED, "%s is already in use, as %s: choose an available disk (`clusterctl disk list`)",
-			disk.Name, RoleOf(disk.Role))
+		return refuse(pb.Code_CODE_REFUSED, catalog.GroupDiskInUse.With(disk.Name, RoleOf(disk.Role)))
 	case old != nil && old.Node != k.Claim.Node && d.up(old.Node):
-		return refuse(pb.Code_CODE_REFUSED, "%s is being prepared by %s, as %s: wait until that has finished",
-			disk.Name, d.nodeName(old.Node), old.Purpose)
+		return refuse(pb.Code_CODE_REFUSED, catalog.DiskBeingPrepared.With(disk.Name, d.nodeName(old.Node), old.Purpose))
 	}
 	disk.Claim = k.Claim
 	return ok()
@@ -76,8 +76,7 @@ func (d *Database) diskClaim(_ *pb.Command, k *pb.DiskClaim) *pb.Result {
 // checkDiskClaim refuses the use of a claimed disk unless the command has the current claim.
 func (d *Database) checkDiskClaim(disk *pb.Disk, claim uint64) *pb.Result {
 	if have := disk.GetClaim(); have.GetId() != claim {
-		return refuse(pb.Code_CODE_REFUSED, "%s was claimed meanwhile by %s, as %s: see `clusterctl disk list`, and try again",
-			disk.Name, d.nodeName(have.GetNode()), have.GetPurpose())
+		return refuse(pb.Code_CODE_REFUSED, catalog.DiskClaimedMeanwhile.With(disk.Name, d.nodeName(have.GetNode()), have.GetPurpose()))
 	}
 	return nil
 }
@@ -91,15 +90,15 @@ func (d *Database) quorumSet(c *pb.Command, k *pb.QuorumSet) *pb.Result {
 		disk = k.WitnessDisk
 		switch have := d.s.Disks[disk]; {
 		case have == nil:
-			return notFound("disk", disk)
+			return notFound(catalog.NoSuchDisk.With(disk))
 		case have.Role == pb.DiskRole_DISK_ROLE_VOLUME:
-			return refuse(pb.Code_CODE_REFUSED, "%s holds a volume and cannot be the witness", have.Name)
+			return refuse(pb.Code_CODE_REFUSED, catalog.WitnessOnVolume.With(have.Name))
 		case have.Role == pb.DiskRole_DISK_ROLE_GROUP:
-			return refuse(pb.Code_CODE_REFUSED, "%s is a group's disk and cannot be the witness", have.Name)
+			return refuse(pb.Code_CODE_REFUSED, catalog.WitnessOnGroupDisk.With(have.Name))
 		}
 	case mode.OnShare():
 		if share = k.WitnessShare; share == "" {
-			return refuse(pb.Code_CODE_INVALID, "the mode %s needs a directory of a share", mode)
+			return refuse(pb.Code_CODE_INVALID, catalog.ModeNeedsShare.With(mode))
 		}
 	}
 	if disk != q.WitnessDisk || share != q.WitnessShare {
@@ -107,8 +106,8 @@ func (d *Database) quorumSet(c *pb.Command, k *pb.QuorumSet) *pb.Result {
 			return res
 		}
 	}
-	q.Mode, q.Why = k.Mode, k.Why
-	d.event(c, Info, "quorum-set", ModeOf(q.Mode), "quorum is %s: %s", ModeOf(q.Mode), k.Why)
+	q.Mode, q.Why, q.CodedWhy = k.Mode, k.Why, nil
+	d.event(c, ModeOf(q.Mode), catalog.QuorumSet.With(ModeOf(q.Mode), k.Why))
 	return ok()
 }
 
@@ -117,7 +116,7 @@ func (d *Database) quorumSet(c *pb.Command, k *pb.QuorumSet) *pb.Result {
 func (d *Database) replaceWitness(disk, share string, claim uint64) *pb.Result {
 	q := d.s.Quorum
 	if q.FormerVoter != 0 {
-		return refuse(pb.Code_CODE_REFUSED, "the previous witness still has a vote: try again when `clusterctl quorum show` no longer lists it")
+		return refuse(pb.Code_CODE_REFUSED, catalog.FormerWitnessVotes.With())
 	}
 	if disk != "" && disk != q.WitnessDisk {
 		if res := d.checkDiskClaim(d.s.Disks[disk], claim); res != nil {
@@ -144,13 +143,13 @@ func HasWitness(q *pb.Quorum) bool { return q.GetWitnessDisk() != "" || q.GetWit
 func (d *Database) witnessHosted(c *pb.Command, k *pb.WitnessHosted) *pb.Result {
 	q := d.s.Quorum
 	if k.Voter != q.WitnessVoter {
-		return refuse(pb.Code_CODE_STALE, "voter %d is not the witness", k.Voter)
+		return refuse(pb.Code_CODE_STALE, catalog.VoterNotWitness.With(k.Voter))
 	}
 	if k.Generation <= q.WitnessGeneration {
-		return stale("the witness", q.WitnessGeneration, k.Generation)
+		return stale(catalog.TheWitness.With(), q.WitnessGeneration, k.Generation)
 	}
 	q.WitnessHost, q.WitnessGeneration = k.Node, k.Generation
-	d.event(c, Info, "witness-hosted", d.nodeName(k.Node), "%s hosts the witness", d.nodeName(k.Node))
+	d.event(c, d.nodeName(k.Node), catalog.WitnessHosted.With(d.nodeName(k.Node)))
 	return ok()
 }
 
@@ -158,14 +157,14 @@ func (d *Database) witnessHosted(c *pb.Command, k *pb.WitnessHosted) *pb.Result 
 func (d *Database) witnessDropped(c *pb.Command, k *pb.WitnessDropped) *pb.Result {
 	q := d.s.Quorum
 	if q.FormerVoter == 0 || q.FormerVoter != k.Voter {
-		return refuse(pb.Code_CODE_STALE, "voter %d is not the previous witness", k.Voter)
+		return refuse(pb.Code_CODE_STALE, catalog.VoterNotFormerWitness.With(k.Voter))
 	}
 	if old := d.s.Disks[q.FormerDisk]; old != nil && q.FormerDisk != q.WitnessDisk {
 		old.Role = pb.DiskRole_DISK_ROLE_AVAILABLE
-		d.event(c, Info, "witness-dropped", old.Name, "%s is no longer the witness", old.Name)
+		d.event(c, old.Name, catalog.WitnessDropped.With(old.Name))
 	}
 	if q.FormerShare != "" {
-		d.event(c, Info, "witness-dropped", q.FormerShare, "%s is no longer the witness", q.FormerShare)
+		d.event(c, q.FormerShare, catalog.WitnessDropped.With(q.FormerShare))
 	}
 	q.FormerDisk, q.FormerShare, q.FormerVoter = "", "", 0
 	return ok()
@@ -173,19 +172,18 @@ func (d *Database) witnessDropped(c *pb.Command, k *pb.WitnessDropped) *pb.Resul
 
 func (d *Database) csvEnable(c *pb.Command, k *pb.CsvEnable) *pb.Result {
 	if !k.Enabled && len(d.s.Volumes) > 0 {
-		return refuse(pb.Code_CODE_REFUSED, "shared volumes cannot be disabled while %d exist: remove them first with `clusterctl csv remove`",
-			len(d.s.Volumes))
+		return refuse(pb.Code_CODE_REFUSED, catalog.VolumesStillExist.With(len(d.s.Volumes)))
 	}
 	if d.s.Cluster.CsvEnabled != k.Enabled {
 		d.s.Cluster.CsvEnabled = k.Enabled
-		d.event(c, Info, "csv-enabled", d.s.Cluster.Name, "shared volumes are enabled")
+		d.event(c, d.s.Cluster.Name, catalog.CSVEnabled.With())
 	}
 	return ok()
 }
 
 func (d *Database) volumeAdd(c *pb.Command, k *pb.VolumeAdd) *pb.Result {
 	if !d.s.Cluster.CsvEnabled {
-		return refuse(pb.Code_CODE_REFUSED, "shared volumes are not enabled: run `clusterctl csv enable` first")
+		return refuse(pb.Code_CODE_REFUSED, catalog.VolumesNotEnabled.With())
 	}
 	if k.Directory != "" {
 		return d.directoryAdd(c, k)
@@ -193,12 +191,11 @@ func (d *Database) volumeAdd(c *pb.Command, k *pb.VolumeAdd) *pb.Result {
 	disk := d.s.Disks[k.Disk]
 	switch {
 	case disk == nil:
-		return notFound("disk", k.Disk)
+		return notFound(catalog.NoSuchDisk.With(k.Disk))
 	case disk.Role != pb.DiskRole_DISK_ROLE_AVAILABLE:
-		return refuse(pb.Code_CODE_REFUSED, "%s is already in use, as %s: choose an available disk (`clusterctl disk list`)",
-			disk.Name, RoleOf(disk.Role))
+		return refuse(pb.Code_CODE_REFUSED, catalog.GroupDiskInUse.With(disk.Name, RoleOf(disk.Role)))
 	case d.s.Nodes[k.Coordinator] == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Coordinator)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Coordinator))
 	}
 	if res := d.checkDiskClaim(disk, k.Claim); res != nil {
 		return res
@@ -215,7 +212,7 @@ func (d *Database) volumeAdd(c *pb.Command, k *pb.VolumeAdd) *pb.Result {
 	d.s.Volumes[name] = &pb.Volume{
 		Name: name, Disk: k.Disk, Path: "/ClusterStorage/" + name, Coordinator: k.Coordinator, Epoch: max(k.Epoch, 1), Formatted: true,
 	}
-	d.event(c, Info, "volume-added", name, "%s is on %s, coordinated by %s", name, disk.Name, d.nodeName(k.Coordinator))
+	d.event(c, name, catalog.VolumeAdded.With(name, disk.Name, d.nodeName(k.Coordinator)))
 	return &pb.Result{Message: name}
 }
 
@@ -223,15 +220,15 @@ func (d *Database) volumeAdd(c *pb.Command, k *pb.VolumeAdd) *pb.Result {
 // name.
 func (d *Database) volumeName(name string) (string, *pb.Result) {
 	for i := 1; name == ""; i++ {
-		if try := fmt.Sprintf("Volume%d", i); CheckNewLabel(d.s, "volume", try, maps.Keys(d.s.Volumes)) == nil {
+		if try := fmt.Sprintf("Volume%d", i); CodedCheckNewLabel(d.s, catalog.NounVolume.With(), try, maps.Keys(d.s.Volumes)) == nil {
 			name = try
 		}
 	}
 	if d.s.Volumes[name] != nil {
-		return "", refuse(pb.Code_CODE_REFUSED, "a volume named %s already exists", name)
+		return "", refuse(pb.Code_CODE_REFUSED, catalog.VolumeExists.With(name))
 	}
-	if err := CheckNewLabel(d.s, "volume", name, maps.Keys(d.s.Volumes)); err != nil {
-		return "", refuse(pb.Code_CODE_INVALID, "%v", err)
+	if err := CodedCheckNewLabel(d.s, catalog.NounVolume.With(), name, maps.Keys(d.s.Volumes)); err != nil {
+		return "", refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if d.s.Volumes == nil {
 		d.s.Volumes = map[string]*pb.Volume{}
@@ -244,34 +241,33 @@ func (d *Database) volumeAssign(c *pb.Command, k *pb.VolumeAssign) *pb.Result {
 	v := d.s.Volumes[k.Name]
 	switch {
 	case v == nil:
-		return notFound("volume", k.Name)
+		return notFound(catalog.NoSuchVolume.With(k.Name))
 	case v.Epoch != k.Epoch:
-		return stale("volume "+v.Name, v.Epoch, k.Epoch)
+		return stale(catalog.NamedVolume.With(v.Name), v.Epoch, k.Epoch)
 	case v.Directory != "":
 		return refuseDirectory(v)
 	case !d.up(k.To):
-		return refuse(pb.Code_CODE_REFUSED, "%s is not up and cannot coordinate %s", d.nodeName(k.To), v.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.CoordinatorNotUp.With(d.nodeName(k.To), v.Name))
 	}
 	if res := d.refuseDraining(k.To); res != nil {
 		return res
 	}
 	if old := d.s.Nodes[v.Coordinator]; old != nil {
 		if old.State == pb.NodeState_NODE_STATE_UP {
-			return refuse(pb.Code_CODE_REFUSED, "%s coordinates %s and is up", old.Name, v.Name)
+			return refuse(pb.Code_CODE_REFUSED, catalog.CoordinatorIsUp.With(old.Name, v.Name))
 		}
 		if !mayTakeDisk(old.Fence, v.Disk) {
-			return refuse(pb.Code_CODE_REFUSED, "%s coordinated %s and may still write to it", old.Name, v.Name)
+			return refuse(pb.Code_CODE_REFUSED, catalog.CoordinatorMayWrite.With(old.Name, v.Name))
 		}
 	}
 	if leftKey(v, v.Coordinator) {
-		return refuse(pb.Code_CODE_REFUSED, "%s coordinated %s, and its key has not been removed from the LUN yet",
-			d.nodeName(v.Coordinator), v.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.CoordinatorKeyRemains.With(d.nodeName(v.Coordinator), v.Name))
 	}
 	level := d.warningUnlessPlanned(stoppedAsPlanned(d.s.Nodes[v.Coordinator]))
 	d.recordVolumeMove(v.Name, v.Coordinator, k.To)
 	v.Coordinator, v.MoveTo = k.To, 0
 	v.Epoch++
-	d.event(c, level, "volume-moved", v.Name, "%s is now coordinated by %s: %s", v.Name, d.nodeName(k.To), k.Reason)
+	d.eventAt(c, level, v.Name, catalog.VolumeMoved.With(v.Name, d.nodeName(k.To), k.CodedReason.Text(k.Reason)))
 	return ok()
 }
 
@@ -280,11 +276,11 @@ func (d *Database) volumeReport(c *pb.Command, k *pb.VolumeReport) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
 	case v == nil:
-		return notFound("volume", k.Name)
+		return notFound(catalog.NoSuchVolume.With(k.Name))
 	case n == nil || n.Epoch != k.NodeEpoch || n.State != pb.NodeState_NODE_STATE_UP:
-		return refuse(pb.Code_CODE_STALE, "the report of node %d is from epoch %d, which has ended", k.Node, k.NodeEpoch)
+		return refuse(pb.Code_CODE_STALE, catalog.ReportOfEndedEpoch.With(k.Node, k.NodeEpoch))
 	case k.CloseEpoch != 0 && (k.CloseEpoch != v.CloseEpoch || !wantsClosed(v)), k.CloseEpoch == 0 && k.Status.GetState() == Closed:
-		return refuse(pb.Code_CODE_STALE, "%s was opened again since node %d closed it", v.Name, k.Node)
+		return refuse(pb.Code_CODE_STALE, catalog.VolumeOpenedAgain.With(v.Name, k.Node))
 	}
 	if k.Status != nil {
 		if v.Status == nil {
@@ -300,7 +296,8 @@ func (d *Database) volumeReport(c *pb.Command, k *pb.VolumeReport) *pb.Result {
 			if k.Status.State != "direct" && k.Status.State != Closed {
 				level = d.warningUnlessPlanned(routineAccess(k.Status))
 			}
-			d.event(c, level, "volume-state", v.Name, "%s is %s on %s%s", v.Name, k.Status.State, n.Name, withReason(k.Status.Reason))
+			d.eventAt(c, level, v.Name,
+				catalog.VolumeState.With(v.Name, k.Status.State, n.Name, withReason(k.Status.CodedReason.Text(k.Status.Reason))))
 		}
 	}
 	if k.ServingEpoch > v.ReadyEpoch && v.Coordinator == k.Node && k.ServingEpoch == v.Epoch {
@@ -319,11 +316,11 @@ func (d *Database) volumeReport(c *pb.Command, k *pb.VolumeReport) *pb.Result {
 	return ok()
 }
 
-func withReason(reason string) string {
-	if reason == "" {
-		return ""
+func withReason(reason message.Text) message.Text {
+	if reason.IsZero() {
+		return message.Text{}
 	}
-	return ": " + reason
+	return catalog.ColonReason.With(reason)
 }
 
 // up reports whether a node is up and is not being removed from the cluster.

@@ -1,12 +1,12 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // activeStorageMove returns the group's storage move that is in progress, or nil.
@@ -45,71 +45,68 @@ func refuseVolumeCopying(s *pb.State, volume string) *pb.Result {
 	if len(names) == 0 {
 		return nil
 	}
-	return refuse(pb.Code_CODE_REFUSED, "%s cannot be closed now: %s", volume, WaitsFor(s, names[0], opStorageMove, 0))
+	return refuse(pb.Code_CODE_REFUSED, catalog.VolumeCannotClose.With(volume, CodedWaitsFor(s, names[0], opStorageMove, 0)))
 }
 
 func (d *Database) storageMoveStart(c *pb.Command, k *pb.StorageMoveStart) *pb.Result {
 	g, to := d.s.Groups[k.Group], d.s.Volumes[k.To]
 	switch busy := d.admit(c, k.Group, opStorageMove); {
 	case g == nil:
-		return notFound("group", k.Group)
+		return notFound(catalog.NoSuchGroup.With(k.Group))
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	case g.Type == TypeRole:
-		return refuse(pb.Code_CODE_REFUSED, "%s is a group of resources: only a VM can move to another volume", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.StorageMoveNeedsVM.With(g.Name))
 	case to == nil:
-		return notFound("volume", k.To)
+		return notFound(catalog.NoSuchVolume.With(k.To))
 	case busy != nil:
 		return busy
 	case g.Saved != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s is saved: start it first, or discard its saved state with `clusterctl vm discard-state %s`",
-			g.Name, shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED, catalog.StorageMoveOfSavedVM.With(g.Name))
 	case len(g.DiskVolumes) > 0 && len(g.Checkpoints.GetList()) > 0 && isOnline(g) && k.To != g.Volume:
-		return refuse(pb.Code_CODE_REFUSED, "%s has checkpoints and a disk on %s: delete the checkpoints, or move the VM while it is off",
-			g.Name, g.DiskVolumes[0])
+		return refuse(pb.Code_CODE_REFUSED, catalog.StorageMoveWithCheckpoints.With(g.Name, g.DiskVolumes[0]))
 	case k.To == g.Volume:
-		return refuse(pb.Code_CODE_REFUSED, "%s is already on %s", g.Name, k.To)
+		return refuse(pb.Code_CODE_REFUSED, catalog.AlreadyOnNode.With(g.Name, k.To))
 	case wantsClosed(to):
-		return refuse(pb.Code_CODE_REFUSED, "%s is in maintenance, or is being removed", k.To)
+		return refuse(pb.Code_CODE_REFUSED, catalog.TargetVolumeClosed.With(k.To))
 	case k.Bandwidth > maxRate:
-		return refuse(pb.Code_CODE_INVALID, "the bandwidth can be at most %d bytes a second", uint64(maxRate))
+		return refuse(pb.Code_CODE_INVALID, catalog.BandwidthTooHigh.With(uint64(maxRate)))
 	case !d.up(g.Owner):
-		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.OwnerOfVMDown.With(d.nodeName(g.Owner), g.Name))
 	case to.Status[g.Owner].GetState() != "direct" && to.Status[g.Owner].GetState() != "redirected":
-		return refuse(pb.Code_CODE_REFUSED, "%s does not reach %s, and it owns %s", d.nodeName(g.Owner), k.To, g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.OwnerLacksVolume.With(d.nodeName(g.Owner), k.To, g.Name))
 	case !isStopped(g) && !hasMovableProcess(d.s, g):
-		return refuse(pb.Code_CODE_REFUSED, "%s is %s: it can be moved to another volume only while it runs or is off",
-			g.Name, GroupStateOf(g.Status.GetState()))
+		return refuse(pb.Code_CODE_REFUSED, catalog.StorageMoveWrongState.With(g.Name, GroupStateOf(g.Status.GetState())))
 	}
 	d.s.NextMigration++
 	g.StorageMove = &pb.StorageMove{
 		Id: d.s.NextMigration, From: g.Volume, To: k.To, Step: pb.StorageStep_STORAGE_STEP_COPYING, Bandwidth: k.Bandwidth,
 	}
-	d.event(c, Info, "storage-move-started", g.Name, "%s will move from %s to %s", g.Name, g.Volume, k.To)
+	d.event(c, g.Name, catalog.StorageMoveStarted.With(g.Name, g.Volume, k.To))
 	return &pb.Result{Number: g.StorageMove.Id}
 }
 
 // describeStorageMove returns which part of a move is not finished.
-func describeStorageMove(g *pb.Group) string {
+func describeStorageMove(g *pb.Group) message.Text {
 	m := g.StorageMove
 	switch m.Step {
 	case pb.StorageStep_STORAGE_STEP_UNDOING:
-		return fmt.Sprintf("the copy of %s on %s is not removed yet: that waits for the volume", g.Name, m.To)
+		return catalog.CopyNotRemovedYet.With(g.Name, m.To)
 	case pb.StorageStep_STORAGE_STEP_CLEANING:
-		return fmt.Sprintf("the old files of %s on %s are not removed yet: that waits for the volume", g.Name, m.From)
+		return catalog.OldFilesNotRemovedYet.With(g.Name, m.From)
 	}
-	return fmt.Sprintf("%s is already being moved to %s", g.Name, m.To)
+	return catalog.AlreadyMovingToVolume.With(g.Name, m.To)
 }
 
 // findStorageMove returns the move that a command names, or a refusal if it has ended.
 func (d *Database) findStorageMove(name string, id uint64) (*pb.Group, *pb.StorageMove, *pb.Result) {
 	g := d.s.Groups[name]
 	if g == nil {
-		return nil, nil, notFound("group", name)
+		return nil, nil, notFound(catalog.NoSuchGroup.With(name))
 	}
 	m := activeStorageMove(g)
 	if m == nil || m.Id != id {
-		return nil, nil, refuse(pb.Code_CODE_REFUSED, "storage move %d of %s has ended", id, name)
+		return nil, nil, refuse(pb.Code_CODE_REFUSED, catalog.StorageMoveHasEnded.With(id, name))
 	}
 	return g, m, nil
 }
@@ -122,12 +119,12 @@ func (d *Database) storageMoveBegin(k *pb.StorageMoveBegin) *pb.Result {
 	case res != nil:
 		return res
 	case m.Step != pb.StorageStep_STORAGE_STEP_COPYING || m.Begun != (k.Finishing || k.Shared):
-		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
+		return refuse(pb.Code_CODE_REFUSED, describeStorageMove(g))
 	case k.Finishing && len(claimsOn(d.s, g.Name)) > 0:
-		return refuse(pb.Code_CODE_REFUSED, "the settings of %s are being changed", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.SettingsBeingChanged.With(g.Name))
 	}
 	if a, kept := keepsInQueue(d.s, g, opStorageMove); kept && !m.Begun {
-		return refuse(pb.Code_CODE_REFUSED, "%s waits: %s", g.Name, a.describe())
+		return refuse(pb.Code_CODE_REFUSED, catalog.VMWaits.With(g.Name, a.describe()))
 	}
 	m.Begun, m.Finishing, m.Shared = true, m.Finishing || k.Finishing, m.Shared || k.Shared
 	return ok()
@@ -141,14 +138,14 @@ func (d *Database) storageMoveSwitch(c *pb.Command, k *pb.StorageMoveSwitch) *pb
 	case res != nil:
 		return res
 	case g.Epoch != k.Epoch:
-		return stale("group "+g.Name, g.Epoch, k.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	case m.Step != pb.StorageStep_STORAGE_STEP_COPYING || !m.Begun:
-		return refuse(pb.Code_CODE_REFUSED, "%s stays on %s: %s", g.Name, m.From, m.Reason)
+		return refuse(pb.Code_CODE_REFUSED, catalog.StaysOnVolume.With(g.Name, m.From, m.CodedReason.Text(m.Reason)))
 	case d.s.Volumes[m.To] == nil:
-		return notFound("volume", m.To)
+		return notFound(catalog.NoSuchVolume.With(m.To))
 	}
 	g.Volume, m.Step, m.Moved = m.To, pb.StorageStep_STORAGE_STEP_CLEANING, true
-	d.event(c, Info, "storage-moved", g.Name, "%s is now on %s, moved from %s", g.Name, m.To, m.From)
+	d.event(c, g.Name, catalog.StorageMoved.With(g.Name, m.To, m.From))
 	return ok()
 }
 
@@ -160,27 +157,27 @@ func (d *Database) storageMoveFail(c *pb.Command, k *pb.StorageMoveFail) *pb.Res
 	case res != nil:
 		return res
 	case m.Step == pb.StorageStep_STORAGE_STEP_CLEANING:
-		return refuse(pb.Code_CODE_REFUSED, "%s is already on %s", g.Name, m.To)
+		return refuse(pb.Code_CODE_REFUSED, catalog.AlreadyOnNode.With(g.Name, m.To))
 	}
 	if c.AskedBy != "" { // without a user, the node itself reported the failure
 		d.markCancelled(c, g, opStorageMove)
 	}
-	d.cancelStorageMove(c, g, k.Reason)
+	d.cancelStorageMove(c, g, k.CodedReason.Text(k.Reason))
 	return ok()
 }
 
 // cancelStorageMove cancels the copying of the files of a group, if it is in progress.
-func (d *Database) cancelStorageMove(c *pb.Command, g *pb.Group, reason string) {
+func (d *Database) cancelStorageMove(c *pb.Command, g *pb.Group, reason message.Text) {
 	if !copyingStorage(g) {
 		return
 	}
 	m := g.StorageMove
-	m.Step, m.Reason = pb.StorageStep_STORAGE_STEP_UNDOING, reason
+	m.Step, m.Reason, m.CodedReason = pb.StorageStep_STORAGE_STEP_UNDOING, reason.String(), d.coded(reason)
 	d.failTask(g, opStorageMove, reason)
 	if !m.Begun {
 		m.Step = pb.StorageStep_STORAGE_STEP_ENDED
 	}
-	d.event(c, Warning, "storage-move-failed", g.Name, "%s stays on %s, because the move to %s failed: %s", g.Name, m.From, m.To, reason)
+	d.event(c, g.Name, catalog.StorageMoveFailed.With(g.Name, m.From, m.To, reason))
 }
 
 // storageMoveEnd records that the remaining files were removed, or are left for later.
@@ -190,7 +187,7 @@ func (d *Database) storageMoveEnd(c *pb.Command, k *pb.StorageMoveEnd) *pb.Resul
 	case res != nil:
 		return res
 	case m.Step == pb.StorageStep_STORAGE_STEP_COPYING:
-		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
+		return refuse(pb.Code_CODE_REFUSED, describeStorageMove(g))
 	}
 	if k.Left {
 		d.recordLeftover(c, g)
@@ -206,7 +203,7 @@ func (d *Database) abandonStorageMoves(c *pb.Command, volume string) {
 		g := d.s.Groups[name]
 		if leftoverVolume(activeStorageMove(g)) == volume {
 			g.StorageMove.Step = pb.StorageStep_STORAGE_STEP_ENDED
-			d.event(c, Warning, "storage-move-left", name, "files of %s are left on %s, which is no longer a volume of the cluster", name, volume)
+			d.event(c, name, catalog.StorageMoveLeftVolumeRemoved.With(name, volume))
 		}
 	}
 }

@@ -5,7 +5,8 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // mergePostponed is how long a merge that was cancelled waits until it begins again.
@@ -48,25 +49,24 @@ func (d *Database) taskCancel(c *pb.Command, k *pb.TaskCancel) *pb.Result {
 	t := TaskByID(d.s, k.Id)
 	switch {
 	case t == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no task %d: see `clusterctl task list`", k.Id)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NoSuchTask.With(k.Id))
 	case t.Outcome != pb.TaskOutcome_TASK_OUTCOME_NONE:
-		return refuse(pb.Code_CODE_REFUSED, "%s has already ended: see `clusterctl task show %d`", TaskTitle(t), t.Id)
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskAlreadyEnded.With(CodedTaskTitle(t), t.Id))
 	case t.Committed:
 		lasted := (time.Duration(max(c.AtMs-t.CommittedMs, 0)) * time.Millisecond).Round(time.Second)
-		return refuse(pb.Code_CODE_REFUSED, "%s has been in its last step for %v, and can no longer be cancelled. %s",
-			TaskTitle(t), lasted, lastStepRemedy(d.nodeName(t.Node)))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskInLastStep.With(CodedTaskTitle(t), lasted, lastStepRemedy(d.nodeName(t.Node))))
 	}
-	why := "it was cancelled by " + canceller(c)
+	why := catalog.CancelledByUser.With(canceller(c))
 	if operations[t.Operation].kind == byOwner {
 		if res := d.cancelOperation(c, d.s.Groups[t.Machine], t, why); res.Code != pb.Code_CODE_OK {
 			return res
 		}
 	}
 	if t.CancelledBy == "" {
-		d.event(c, Info, "task-cancelled", t.Machine, "%s is cancelled", TaskTitle(t))
+		d.event(c, t.Machine, catalog.TaskCancelled.With(CodedTaskTitle(t)))
 	}
 	if t.Operation != opMerge { // a merge is only postponed, and keeps its task
-		t.CancelledBy = canceller(c)
+		t.CancelledBy = canceller(c).String()
 	}
 	if k.Force && operations[t.Operation].kind != byOwner {
 		d.endClaim(c, t, taskCancelled, why)
@@ -75,30 +75,30 @@ func (d *Database) taskCancel(c *pb.Command, k *pb.TaskCancel) *pb.Result {
 }
 
 // cancelOperation cancels an operation that is recorded in a group's own fields.
-func (d *Database) cancelOperation(c *pb.Command, g *pb.Group, t *pb.Task, why string) *pb.Result {
-	tooLate := func(because string) *pb.Result {
-		return refuse(pb.Code_CODE_REFUSED, "%s can no longer be cancelled: %s", TaskTitle(t), because)
+func (d *Database) cancelOperation(c *pb.Command, g *pb.Group, t *pb.Task, why message.Text) *pb.Result {
+	tooLate := func(because message.Text) *pb.Result {
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskNotCancellable.With(CodedTaskTitle(t), because))
 	}
 	switch t.Operation {
 	case opStart:
 		if g.Resumed != 0 {
-			return tooLate("its memory is already restored. Stop it with `clusterctl vm stop " + shell.Quote(g.Name) + "`")
+			return tooLate(catalog.MemoryAlreadyRestored.With(g.Name))
 		}
 		return d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STOPPED, Hard: g.Saved == nil})
 	case opStop:
 		if g.HardStop {
-			return tooLate("its power is being cut")
+			return tooLate(catalog.PowerIsBeingCut.With())
 		}
 		return d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STARTED})
 	case opSave:
 		if g.Saving == nil {
-			return tooLate("its memory is already saved")
+			return tooLate(catalog.MemoryAlreadySaved.With())
 		}
 		d.cancelSave(c, g, why)
 	case opRestart, opReset, opPause, opResume:
 		d.cancelControl(g, why)
 	case opMigration:
-		return d.migrationCancel(c, &pb.MigrationCancel{Group: g.Name, Reason: why})
+		return d.migrationCancel(c, &pb.MigrationCancel{Group: g.Name, Reason: why.String(), CodedReason: d.coded(why)})
 	case opStorageMove:
 		d.cancelStorageMove(c, g, why)
 	case opCheckpoint, opRevert:
@@ -110,20 +110,20 @@ func (d *Database) cancelOperation(c *pb.Command, g *pb.Group, t *pb.Task, why s
 	case opReplication:
 		d.cancelReplication(g, t.Ref, why)
 	case opFill:
-		return tooLate("the VM needs its disks. To give it up, stop it, and run `clusterctl vm delete " + shell.Quote(g.Name) + "`")
+		return tooLate(catalog.VMNeedsItsDisks.With(g.Name))
 	default:
-		return tooLate("it ends by itself within seconds")
+		return tooLate(catalog.EndsByItself.With())
 	}
 	return ok()
 }
 
 // cancelReplication cancels one transfer to a peer. The next transfer is due after the replica's interval.
-func (d *Database) cancelReplication(g *pb.Group, job uint64, why string) {
+func (d *Database) cancelReplication(g *pb.Group, job uint64, why message.Text) {
 	if g.Backups.Attempt.GetJob() == job {
-		interruptBackup(g, why)
+		d.interruptBackup(g, why)
 	}
 	g.Backups.Jobs = slices.DeleteFunc(g.Backups.Jobs, func(j *pb.BackupJob) bool { return j.Id == job })
 	if r := d.s.Replicas[g.Name]; r != nil {
-		r.Job, r.Fault = job, why
+		r.Job, r.Fault, r.CodedFault = job, why.String(), d.coded(why)
 	}
 }

@@ -3,9 +3,10 @@ package cluster
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -18,20 +19,19 @@ func (d *Database) refuseRule(a *pb.Affinity) *pb.Result {
 		switch {
 		case name == a.Name || !b.Hard || len(both) == 0:
 		case together(a) && together(b):
-			return refuse(pb.Code_CODE_REFUSED, "%s must already run together with others, by rule %s: name all of them in one rule", both[0], name)
+			return refuse(pb.Code_CODE_REFUSED, catalog.AlreadyInTogetherRule.With(both[0], name))
 		case together(a) != together(b) && len(both) > 1:
-			return refuse(pb.Code_CODE_REFUSED, "rule %s contradicts rule %s: %s", a.Name, name, DescribeAffinity(b))
+			return refuse(pb.Code_CODE_REFUSED, catalog.RulesContradict.With(a.Name, name, CodedDescribeAffinity(b)))
 		}
 	}
 	if !together(a) {
 		return d.refuseViolatedApart(a)
 	}
 	if !d.commonOwner(a, "", nil) {
-		return refuse(pb.Code_CODE_REFUSED, "no node could satisfy rule %s, because none is a possible owner of all of %s",
-			a.Name, strings.Join(a.Groups, ", "))
+		return refuse(pb.Code_CODE_REFUSED, catalog.RuleUnsatisfiable.With(a.Name, message.ListOf(a.Groups, ", ")))
 	}
-	if where := Broken(d.s, a); where != "" {
-		return refuse(pb.Code_CODE_REFUSED, "they run on different nodes (%s): move them to the same node first", where)
+	if where := CodedBroken(d.s, a); !where.IsZero() {
+		return refuse(pb.Code_CODE_REFUSED, catalog.RunOnDifferentNodes.With(where))
 	}
 	return nil
 }
@@ -57,8 +57,7 @@ func (d *Database) commonOwner(a *pb.Affinity, name string, possible []uint64) b
 func (d *Database) refuseUnsatisfiable(g *pb.Group, possible []uint64) *pb.Result {
 	for _, r := range relationsOf(d.s, g.Name) {
 		if together(r.rule) && !d.commonOwner(r.rule, g.Name, possible) {
-			return refuse(pb.Code_CODE_REFUSED, "no node could satisfy rule %s, because none would be a possible owner of all of %s",
-				r.rule.Name, strings.Join(r.rule.Groups, ", "))
+			return refuse(pb.Code_CODE_REFUSED, catalog.RuleWouldBeUnsatisfiable.With(r.rule.Name, message.ListOf(r.rule.Groups, ", ")))
 		}
 	}
 	return nil
@@ -75,8 +74,8 @@ func (d *Database) refuseFollowers(g *pb.Group, to uint64) *pb.Result {
 	p.with.addFollowers(rules, g, &p.nodes[at])
 	if c := p.nodes[at]; len(c.With) > 0 {
 		if place := resources.Place(needOf(g), []resources.Candidate{c}); place.Node == 0 {
-			return refuse(pb.Code_CODE_REFUSED, "%s cannot move to %s, because %s would follow it: %s",
-				g.Name, d.nodeName(to), strings.Join(c.With, ", "), place.Rejected[0].Why)
+			return refuse(pb.Code_CODE_REFUSED, catalog.CompanionCannotFollow.With(g.Name, d.nodeName(to), message.ListOf(c.With, ", "),
+				place.Rejected[0].CodedWhy.Or(place.Rejected[0].Why)))
 		}
 	}
 	return nil

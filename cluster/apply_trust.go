@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 const (
@@ -23,13 +25,13 @@ func (d *Database) trust() *pb.Trust {
 // is lost: the CA is dropped or, if nodes have certificates from it, stays valid until the rotation ends.
 func (d *Database) authorityAdd(c *pb.Command, k *pb.AuthorityAdd) *pb.Result {
 	if len(k.Certificate) == 0 {
-		return refuse(pb.Code_CODE_INVALID, "the command to replace the CA has no certificate")
+		return refuse(pb.Code_CODE_INVALID, catalog.AuthorityWithoutCertificate.With())
 	}
 	t := d.trust()
 	switch len(t.Authorities) {
 	case 0:
 		if len(k.Replaces) == 0 {
-			return refuse(pb.Code_CODE_INVALID, "the command to replace the CA has no CA ID")
+			return refuse(pb.Code_CODE_INVALID, catalog.AuthorityWithoutID.With())
 		}
 		t.Authorities, t.NextAuthority = []*pb.Authority{
 			{Id: 1, Certificate: k.Replaces, SinceMs: d.s.Cluster.CreatedMs, Shown: true, Unlisted: true},
@@ -40,7 +42,7 @@ func (d *Database) authorityAdd(c *pb.Command, k *pb.AuthorityAdd) *pb.Result {
 		used := newest.Shown // nodes whose noded does not respond may have used it
 		for _, n := range d.s.Nodes {
 			if n.Facts.GetTrust().GetSigns() >= newest.Id {
-				return refuse(pb.Code_CODE_REFUSED, "the CA is already being replaced: continue with `clusterctl trust rotate`")
+				return refuse(pb.Code_CODE_REFUSED, catalog.AuthorityBeingReplaced.With())
 			}
 			used = used || n.Facts.GetTrust().GetHas() >= newest.Id
 		}
@@ -51,7 +53,7 @@ func (d *Database) authorityAdd(c *pb.Command, k *pb.AuthorityAdd) *pb.Result {
 	a := &pb.Authority{Id: t.NextAuthority, Certificate: k.Certificate, SinceMs: c.AtMs}
 	t.NextAuthority++
 	t.Authorities = append(t.Authorities, a)
-	d.event(c, Info, "authority-added", d.s.Cluster.Name, "a new certificate authority is trusted beside the previous one")
+	d.event(c, d.s.Cluster.Name, catalog.AuthorityAdded.With())
 	return &pb.Result{Number: a.Id}
 }
 
@@ -60,16 +62,16 @@ func (d *Database) authorityAdvance(c *pb.Command, k *pb.AuthorityAdvance) *pb.R
 	t := d.trust()
 	newest := newestAuthority(d.s)
 	if newest == nil || newest.Id != k.Id {
-		return refuse(pb.Code_CODE_STALE, "CA %d is not the newest", k.Id)
+		return refuse(pb.Code_CODE_STALE, catalog.AuthorityNotNewest.With(k.Id))
 	}
 	switch {
 	case !k.Retire && newest.Shown, k.Retire && len(t.Authorities) == 1:
 		return ok()
 	case k.Retire && !newest.Shown:
-		return refuse(pb.Code_CODE_REFUSED, "the nodes do not present certificates from the new CA yet")
+		return refuse(pb.Code_CODE_REFUSED, catalog.AuthorityNotPresented.With())
 	}
 	if waits := TrustWaits(d.s); len(waits) > 0 {
-		return refuse(pb.Code_CODE_REFUSED, "%s", waits[0])
+		return refuse(pb.Code_CODE_REFUSED, message.Plain(waits[0]))
 	}
 	if !k.Retire {
 		newest.Shown = true
@@ -78,7 +80,7 @@ func (d *Database) authorityAdvance(c *pb.Command, k *pb.AuthorityAdvance) *pb.R
 	t.Authorities = []*pb.Authority{newest}
 	t.Administrators = slices.DeleteFunc(t.Administrators, func(a *pb.Administrator) bool { return a.Authority != newest.Id })
 	d.renewGossip()
-	d.event(c, Info, "authority-replaced", d.s.Cluster.Name, "certificates from the previous CA are no longer valid")
+	d.event(c, d.s.Cluster.Name, catalog.AuthorityReplaced.With())
 	return ok()
 }
 
@@ -93,13 +95,13 @@ func (d *Database) gossipKey(k *pb.GossipKey) *pb.Result {
 	t := d.trust()
 	switch {
 	case k.Generation != t.Gossip:
-		return stale("the gossip key", t.Gossip, k.Generation)
+		return stale(catalog.TheGossipKey.With(), t.Gossip, k.Generation)
 	case len(k.Hash) == 0:
 		d.renewGossip()
 	case len(t.GossipHash) == 0:
 		t.GossipHash = k.Hash
 	case !bytes.Equal(t.GossipHash, k.Hash):
-		return refuse(pb.Code_CODE_REFUSED, "generation %d of the gossip key has another value", t.Gossip)
+		return refuse(pb.Code_CODE_REFUSED, catalog.GossipKeyDiffers.With(t.Gossip))
 	}
 	return ok()
 }

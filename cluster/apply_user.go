@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // maxAdministrators limits the number of user certificates in the database.
@@ -14,10 +16,10 @@ const maxAdministrators = 1000
 func (d *Database) administratorAdd(c *pb.Command, k *pb.AdministratorAdd) *pb.Result {
 	t, a := d.trust(), k.Administrator
 	if a == nil || len(a.Certificate) == 0 {
-		return refuse(pb.Code_CODE_INVALID, "the command to add a user has no certificate")
+		return refuse(pb.Code_CODE_INVALID, catalog.UserWithoutCertificate.With())
 	}
-	if err := CheckLabel(d.s, "user", a.User); err != nil && d.s.Accounts[a.User] == nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	if err := CodedCheckLabel(d.s, catalog.NounUser.With(), a.User); err != nil && d.s.Accounts[a.User] == nil {
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if certificateOf(t, a.Certificate) != nil {
 		return ok()
@@ -25,7 +27,7 @@ func (d *Database) administratorAdd(c *pb.Command, k *pb.AdministratorAdd) *pb.R
 	if len(k.Renews) > 0 {
 		role, err := RoleOfUser(d.s, a.User, k.Renews)
 		if err != nil {
-			return refuse(pb.Code_CODE_REFUSED, "%v", err)
+			return refuse(pb.Code_CODE_REFUSED, message.OfError(err))
 		}
 		old := certificateOf(t, k.Renews)
 		a.Role, a.Grants, a.AccountStamp = role, cloneGrants(old.GetGrants()), old.GetAccountStamp()
@@ -40,19 +42,18 @@ func (d *Database) administratorAdd(c *pb.Command, k *pb.AdministratorAdd) *pb.R
 		t.Administrators = slices.DeleteFunc(t.Administrators, func(b *pb.Administrator) bool { return b.RevokedMs != 0 })
 	}
 	if len(t.Administrators) >= maxAdministrators {
-		return refuse(pb.Code_CODE_REFUSED, "%d certificates of users are valid, which is the limit: revoke some with `clusterctl user revoke`",
-			len(t.Administrators))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TooManyCertificates.With(len(t.Administrators)))
 	}
 	a.SinceMs = c.AtMs
 	t.Administrators = append(t.Administrators, a)
 	if len(k.Renews) > 0 {
-		d.event(c, Info, "administrator-renewed", a.User, "%s renewed the certificate for remote access to the cluster", a.User)
+		d.event(c, a.User, catalog.AdministratorRenewed.With(a.User))
 		return ok()
 	}
 	if len(a.AccountStamp) > 0 { // a script may log in often, and must not fill the event log
 		return ok()
 	}
-	d.event(c, Info, "administrator-added", a.User, "%s got a certificate for remote access to the cluster", a.User)
+	d.event(c, a.User, catalog.AdministratorAdded.With(a.User))
 	return ok()
 }
 
@@ -60,17 +61,16 @@ func (d *Database) administratorAdd(c *pb.Command, k *pb.AdministratorAdd) *pb.R
 // a demoted administrator would otherwise keep access through them.
 func (d *Database) checkUserRole(c *pb.Command, a *pb.Administrator) *pb.Result {
 	if err := CanHaveRole(d.s, a.Role); err != nil {
-		return refuse(pb.Code_CODE_REFUSED, "%v", err)
+		return refuse(pb.Code_CODE_REFUSED, message.OfError(err))
 	}
 	account := AccountNamed(d.s, a.User)
 	switch {
 	case len(a.AccountStamp) > 0 && !bytes.Equal(account.GetStamp(), a.AccountStamp):
-		return refuse(pb.Code_CODE_REFUSED, "the user %s was changed during the sign-in: try again", a.User)
+		return refuse(pb.Code_CODE_REFUSED, catalog.UserChangedTryAgain.With(a.User))
 	case len(a.AccountStamp) > 0:
 		return nil
 	case account != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s signs in with a password, and gets an access file with `clusterctl login`: "+
-			"choose another name", account.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.UserHasPassword.With(account.Name))
 	}
 	if a.Grants = withGrants(nil, a.Grants); len(a.Grants) > maxGrants {
 		return refuseTooManyGrants(a.User)
@@ -78,8 +78,7 @@ func (d *Database) checkUserRole(c *pb.Command, a *pb.Administrator) *pb.Result 
 	for _, b := range d.trust().Administrators {
 		same := b.Role == a.Role && grantsInclude(a.Grants, b.Grants) && grantsInclude(b.Grants, a.Grants)
 		if b.User == a.User && !same && b.RevokedMs == 0 && b.UntilMs >= c.AtMs {
-			return refuse(pb.Code_CODE_REFUSED, "%s has the role %s: to give the user another one, revoke that first with `clusterctl user revoke`",
-				a.User, GrantsText(CertificateGrants(b)))
+			return refuse(pb.Code_CODE_REFUSED, catalog.UserHasOtherRole.With(a.User, CodedGrantsText(CertificateGrants(b))))
 		}
 	}
 	return nil
@@ -125,8 +124,8 @@ func (d *Database) administratorRemove(c *pb.Command, k *pb.AdministratorRemove)
 		t.Administrators = slices.DeleteFunc(t.Administrators, func(a *pb.Administrator) bool { return a.RevokedMs != 0 })
 	}
 	if gone == 0 {
-		return refuse(pb.Code_CODE_NOT_FOUND, "%q has no valid certificate on record: see `clusterctl user list`", k.User)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NoSuchCertificate.With(k.User))
 	}
-	d.event(c, Info, "administrator-removed", k.User, "the certificates of %s were revoked", k.User)
+	d.event(c, k.User, catalog.AdministratorRemoved.With(k.User))
 	return &pb.Result{Number: gone}
 }

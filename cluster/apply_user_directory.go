@@ -9,6 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // Limits of directories.
@@ -20,15 +22,15 @@ const (
 func (d *Database) userDirectorySet(c *pb.Command, k *pb.UserDirectorySet) *pb.Result {
 	directory := proto.CloneOf(k.Directory)
 	if (directory.GetLdap() == nil) == (directory.GetOidc() == nil) {
-		return refuse(pb.Code_CODE_INVALID, "a directory uses either LDAP or OpenID Connect")
+		return refuse(pb.Code_CODE_INVALID, catalog.DirectoryKindAmbiguous.With())
 	}
 	if err := CanHaveRole(d.s, pb.UserRole_USER_ROLE_NONE); err != nil {
-		return refuse(pb.Code_CODE_REFUSED, "%v", err)
+		return refuse(pb.Code_CODE_REFUSED, message.OfError(err))
 	}
 	if !k.Add {
 		old := d.s.UserDirectories[directory.Name]
 		if old == nil {
-			return notFound("directory", directory.Name)
+			return notFound(catalog.NoSuchDirectory.With(directory.Name))
 		}
 		if FormatOf(d.s) >= SignInFormat && directory.Oidc.GetClientId() != old.Oidc.GetClientId() {
 			// A provider may give each client other subjects, as Entra ID does (OpenID Connect Core 1.0, section 8).
@@ -38,34 +40,33 @@ func (d *Database) userDirectorySet(c *pb.Command, k *pb.UserDirectorySet) *pb.R
 		}
 		directory.Groups = old.Groups
 		d.s.UserDirectories[directory.Name] = directory
-		d.event(c, Info, "directory-set", directory.Name, "the settings of the directory %s were changed", directory.Name)
+		d.event(c, directory.Name, catalog.DirectorySet.With(directory.Name))
 		return ok()
 	}
-	if err := CheckNewLabel(d.s, "directory", directory.Name, maps.Keys(d.s.UserDirectories)); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	if err := CodedCheckNewLabel(d.s, catalog.NounDirectory.With(), directory.Name, maps.Keys(d.s.UserDirectories)); err != nil {
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if len(d.s.UserDirectories) >= maxUserDirectories {
-		return refuse(pb.Code_CODE_REFUSED, "there are %d directories, which is the limit: remove one with `clusterctl directory remove`",
-			maxUserDirectories)
+		return refuse(pb.Code_CODE_REFUSED, catalog.TooManyDirectories.With(maxUserDirectories))
 	}
 	if d.s.UserDirectories == nil {
 		d.s.UserDirectories = map[string]*pb.UserDirectory{}
 	}
 	d.s.UserDirectories[directory.Name] = directory
-	d.event(c, Info, "directory-added", directory.Name, "the directory %s was added", directory.Name)
+	d.event(c, directory.Name, catalog.DirectoryAdded.With(directory.Name))
 	return ok()
 }
 
 func (d *Database) userDirectoryRemove(c *pb.Command, k *pb.UserDirectoryRemove) *pb.Result {
 	directory := UserDirectoryNamed(d.s, k.Name)
 	if directory == nil {
-		return notFound("directory", k.Name)
+		return notFound(catalog.NoSuchDirectory.With(k.Name))
 	}
 	for _, a := range d.accountsOf(directory.Name) {
 		d.deleteAccount(a)
 	}
 	delete(d.s.UserDirectories, directory.Name)
-	d.event(c, Info, "directory-removed", directory.Name, "the directory %s was removed, and its users were signed out", directory.Name)
+	d.event(c, directory.Name, catalog.DirectoryRemoved.With(directory.Name))
 	return ok()
 }
 
@@ -76,10 +77,10 @@ func (d *Database) accountsOf(directory string) []*pb.Account {
 func (d *Database) userDirectoryGrant(c *pb.Command, k *pb.UserDirectoryGrant) *pb.Result {
 	old := d.s.UserDirectories[k.Directory]
 	if old == nil {
-		return notFound("directory", k.Directory)
+		return notFound(catalog.NoSuchDirectory.With(k.Directory))
 	}
 	if k.Group.GetId() == "" {
-		return refuse(pb.Code_CODE_INVALID, "the command to give a role has no group")
+		return refuse(pb.Code_CODE_INVALID, catalog.GrantWithoutGroup.With())
 	}
 	directory, group := proto.CloneOf(old), &pb.DirectoryGroup{Id: k.Group.Id, Name: k.Group.Name}
 	if at := slices.IndexFunc(directory.Groups, func(g *pb.DirectoryGroup) bool { return g.Id == group.Id }); at >= 0 {
@@ -93,7 +94,7 @@ func (d *Database) userDirectoryGrant(c *pb.Command, k *pb.UserDirectoryGrant) *
 		return refuseTooManyGrants(group.Name)
 	}
 	if len(directory.Groups) > maxDirectoryGroups {
-		return refuse(pb.Code_CODE_REFUSED, "%d groups of %s have a role, which is the limit: use nested groups", maxDirectoryGroups, old.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.TooManyDirectoryGroups.With(maxDirectoryGroups, old.Name))
 	}
 	slices.SortFunc(directory.Groups, func(a, b *pb.DirectoryGroup) int { return cmp.Compare(a.Id, b.Id) })
 	d.s.UserDirectories[directory.Name] = directory
@@ -103,8 +104,7 @@ func (d *Database) userDirectoryGrant(c *pb.Command, k *pb.UserDirectoryGrant) *
 		}
 		a.Groups = MappedGroups(directory, a.Groups)
 	}
-	d.event(c, Info, "directory-set", directory.Name, "the group %s of the directory %s now has the role %s",
-		group.Name, directory.Name, GrantsText(group.Grants))
+	d.event(c, directory.Name, catalog.DirectorySetRole.With(group.Name, directory.Name, CodedGrantsText(group.Grants)))
 	return ok()
 }
 
@@ -113,18 +113,17 @@ func (d *Database) userDirectoryGrant(c *pb.Command, k *pb.UserDirectoryGrant) *
 func (d *Database) directorySignIn(c *pb.Command, in *pb.Account) *pb.Result {
 	directory := d.s.UserDirectories[in.Directory]
 	if directory == nil {
-		return notFound("directory", in.Directory)
+		return notFound(catalog.NoSuchDirectory.With(in.Directory))
 	}
 	a := AccountNamed(d.s, in.Name)
 	same := d.accountsWhere(func(a *pb.Account) bool { return a.Directory == in.Directory && a.Subject == in.Subject })
 	if a.GetSubjectOutdated() && len(same) == 0 { // the name is all that identifies the user across client IDs
 		same = []*pb.Account{a}
 	} else if a != nil && a.Subject != in.Subject { // users of some providers can choose their names
-		return refuse(pb.Code_CODE_REFUSED, "another user of the directory has signed in as %s before: "+
-			"ask an administrator to run `clusterctl user remove` for that name", a.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NameOfOtherDirectoryUser.With(a.Name))
 	}
 	if len(same) > 0 && same[0].Disabled {
-		return refuse(pb.Code_CODE_REFUSED, "%s is disabled in this cluster: ask an administrator", same[0].Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.UserDisabled.With(same[0].Name))
 	}
 	if a != nil {
 		if a.Subject != in.Subject {
@@ -173,16 +172,15 @@ func (d *Database) setGroups(a *pb.Account, groups []string) (signedOut bool) {
 func (d *Database) accountRecheck(c *pb.Command, k *pb.AccountRecheck) *pb.Result {
 	a := d.s.Accounts[k.Name]
 	if a.GetDirectory() == "" || !bytes.Equal(a.Stamp, k.Stamp) {
-		return refuse(pb.Code_CODE_STALE, "the user %s was changed since the check", k.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.UserChangedSinceCheck.With(k.Name))
 	}
 	before := AccountGrants(d.s, a)
 	if d.setGroups(a, k.Groups) {
-		reason := "the user has left a group"
+		reason := catalog.UserLeftGroup.With()
 		if grantsInclude(AccountGrants(d.s, a), before) {
-			reason = "a new role of the user needs a second factor"
+			reason = catalog.NewRoleNeedsSecondFactor.With()
 		}
-		d.event(c, Info, "user-signed-out", a.Name, "the sessions and access files of %s were ended, because %s", a.Name,
-			cmp.Or(k.Reason, reason))
+		d.event(c, a.Name, catalog.UserSignedOut.With(a.Name, cmp.Or(message.Plain(k.Reason), reason)))
 	}
 	return ok()
 }

@@ -1,19 +1,25 @@
 package cluster
 
-import pb "quorate/cluster/clusterpb"
+import (
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
+)
 
 // AttachFormat is the format from which a running VM can get disks of a restore point.
 const AttachFormat = 16
 
 // InterruptsAttachment names the operation that waits until a VM's attached disks are gone, or returns an empty string. The holder
 // of the claim watches it.
-func InterruptsAttachment(s *pb.State, name string) string {
+func InterruptsAttachment(s *pb.State, name string) string { return CodedInterruptsAttachment(s, name).String() }
+
+// CodedInterruptsAttachment is InterruptsAttachment for texts with codes.
+func CodedInterruptsAttachment(s *pb.State, name string) message.Text {
 	for _, a := range activities(s, name) {
 		if !a.idle && OverlapOf(opAttach, a.op) == Interrupts {
 			return a.title()
 		}
 	}
-	return ""
+	return message.Text{}
 }
 
 // hasAttachment keeps the cluster's own migrations from taking the disks away from their user.

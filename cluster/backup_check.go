@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // VerificationFormat is the format from which restore points are compressed, schedules verify them, and there is a daily report.
@@ -56,14 +57,13 @@ func (d *Database) backupChecked(c *pb.Command, k *pb.BackupChecked) *pb.Result 
 	g := d.s.Groups[k.Machine]
 	switch {
 	case g.GetBackups() == nil || k.Check == nil:
-		return notFound("group", k.Machine)
+		return notFound(catalog.NoSuchGroup.With(k.Machine))
 	case d.s.BackupTargets[k.Target] == nil:
-		return notFound("backup target", k.Target)
+		return notFound(catalog.NoSuchBackupTarget.With(k.Target))
 	case k.Check.Fault != "":
-		d.event(c, Error, "backup-not-verified", g.Name, "the restore point %s of %s in %s has failed its verification: %s",
-			k.Check.Point, g.Name, k.Target, k.Check.Fault)
+		d.event(c, g.Name, catalog.BackupNotVerified.With(k.Check.Point, g.Name, k.Target, k.Check.CodedFault.Text(k.Check.Fault)))
 	case k.Check.Booted:
-		d.event(c, Info, "backup-verified", g.Name, "the restore point %s of %s in %s boots", k.Check.Point, g.Name, k.Target)
+		d.event(c, g.Name, catalog.BackupVerifiedBoots.With(k.Check.Point, g.Name, k.Target))
 	}
 	if g.Backups.Checks == nil {
 		g.Backups.Checks = map[string]*pb.BackupCheck{}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
 )
 
@@ -44,38 +46,43 @@ func CaptureOpen(g *pb.Group) bool {
 // BackupWaits returns why a VM cannot be backed up now, or an empty string. A command that makes the result
 // non-empty interrupts a backup in progress, so this function is part of Apply's rules.
 func BackupWaits(s *pb.State, g *pb.Group) string {
+	return CodedBackupWaits(s, g).String()
+}
+
+// CodedBackupWaits is BackupWaits for texts with codes.
+func CodedBackupWaits(s *pb.State, g *pb.Group) message.Text {
 	if claim, held := blockingClaim(s, g.Name, opBackup); held {
-		return claim.title() + " comes first"
+		return catalog.TaskComesFirst.With(claim.title())
 	}
 	switch v := s.Volumes[g.Volume]; {
 	case s.Nodes[g.Owner].GetState() != pb.NodeState_NODE_STATE_UP:
-		return "its node is down"
+		return catalog.ItsNodeIsDown.With()
 	case g.Migration != nil && !yieldsInQueue(s, g.Migration.Begun), g.Saved.GetTo() != 0:
-		return "it is being moved to another node"
+		return catalog.MovingToAnotherNode.With()
 	case shuttingDown(s):
-		return inShutdown
+		return catalog.BecauseShutDown.With()
 	case g.Control != nil:
-		return "it is " + controlState(g.Control)
+		return catalog.ControlInProgress.With(controlState(g.Control))
 	case g.Saving != nil:
-		return "it is being saved"
+		return catalog.BeingSaved.With()
 	case filling(g):
-		return stillCopied
+		return catalog.DisksBeingCopied.With()
 	case activeStorageMove(g) != nil && !sharesDisks(g) && !yieldsInQueue(s, g.StorageMove.Begun):
-		return "it is being moved to another volume"
+		return catalog.MovingToAnotherVolume.With()
 	case checkpointsBusy(g), CheckpointsUnsettled(g) && !deletionWaitsForMove(g):
-		return "its checkpoints are being changed"
+		return catalog.CheckpointsBeingChanged.With()
 	case v == nil || ClosedVolume(s, g) != "":
-		return "its volume is in maintenance"
+		return catalog.ItsVolumeInMaintenance.With()
 	case staysOff(s, g):
-		return ""
+		return message.Text{}
 	case g.Desire != pb.Desire_DESIRE_STARTED:
-		return "it is being stopped"
+		return catalog.BeingStopped.With()
 	case g.Status.GetState() == pb.GroupState_GROUP_STATE_PAUSED:
-		return "it is paused"
+		return catalog.IsPaused.With()
 	case g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE || g.Status.Epoch != g.Epoch:
-		return "it is being started"
+		return catalog.BeingStarted.With()
 	}
-	return ""
+	return message.Text{}
 }
 
 // deletionWaitsForMove reports whether the only unwritten change to a VM's checkpoint list is a deletion that
@@ -90,13 +97,13 @@ func staysOff(s *pb.State, g *pb.Group) bool {
 	switch {
 	case isStopped(g):
 		return true
-	case FormatOf(s) < TaskFormat || g.Status.GetEpoch() != g.Epoch || replicaHolds(s, g.Name) != "":
+	case FormatOf(s) < TaskFormat || g.Status.GetEpoch() != g.Epoch || !replicaHolds(s, g.Name).IsZero():
 		return false
 	case g.Status.State == pb.GroupState_GROUP_STATE_FAILED:
 		return g.Restarts >= maxRestarts
 	}
 	_, claimed := blockingClaim(s, g.Name, opStart)
-	return g.Status.State == pb.GroupState_GROUP_STATE_OFFLINE && !claimed && StartHeld(s, g) != ""
+	return g.Status.State == pb.GroupState_GROUP_STATE_OFFLINE && !claimed && !CodedStartHeld(s, g).IsZero()
 }
 
 // retryWaitsForBackup reports whether the next attempt to start a VM that keeps failing waits for its backup, which it would otherwise
@@ -143,9 +150,9 @@ func backupActions(s *pb.State, l Local, groups []*pb.Group) (out []Action) {
 		case l.Moving[g.Name] || m.Hung || m.Ending:
 		case a != nil:
 			out = append(out, CleanBackup{Group: g.Name, Attempt: a.Id, Epoch: g.Epoch, Off: a.Off})
-		case l.Lease && volumesUsable(l, g) && BackupWaits(s, g) == "" && here != staysOff(s, g) && here == m.Running:
+		case l.Lease && volumesUsable(l, g) && CodedBackupWaits(s, g).IsZero() && here != staysOff(s, g) && here == m.Running:
 			for _, j := range g.Backups.Jobs {
-				if firstFor(g, j.Target) == j && !BackupDelayed(j, l.WallMS) && BackupWaitsForPeer(s, g, j) == "" {
+				if firstFor(g, j.Target) == j && !BackupDelayed(j, l.WallMS) && CodedBackupWaitsForPeer(s, g, j).IsZero() {
 					line = append(line, ready{g, j})
 				}
 			}
@@ -202,10 +209,15 @@ func BackupDelayed(j *pb.BackupJob, nowMS int64) bool {
 
 // BackupInterrupted returns why an attempt must end without a restore point, or an empty string.
 func BackupInterrupted(g *pb.Group, attempt uint64) string {
+	return CodedBackupInterrupted(g, attempt).String()
+}
+
+// CodedBackupInterrupted is BackupInterrupted for texts with codes.
+func CodedBackupInterrupted(g *pb.Group, attempt uint64) message.Text {
 	if a := g.GetBackups().GetAttempt(); a.GetId() == attempt {
-		return a.GetInterrupted()
+		return a.GetCodedInterrupted().Text(a.GetInterrupted())
 	}
-	return "the attempt has ended"
+	return catalog.AttemptHasEnded.With()
 }
 
 // NeedsFullBackup reports whether a VM's next backup to a target must be a full one.

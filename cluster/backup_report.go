@@ -9,6 +9,9 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/quantity"
 	"quorate/protection/schedule"
 )
@@ -74,7 +77,7 @@ func ReportOnBackups(s *pb.State, now time.Time, zones Zones) *pb.BackupReport {
 				newest, latest = p.AtMs, "its latest is of "+at(p.AtMs)
 			}
 			if p.GetAtMs() >= since {
-				done.add("%s: %s in %s, %s%s", name, at(p.AtMs), target, quantity.Text(p.Stored), withReason(p.Note))
+				done.add("%s: %s in %s, %s%s", name, at(p.AtMs), target, quantity.Text(p.Stored), withReason(message.Plain(p.Note)).String())
 			}
 			if why := g.Backups.GetFailed()[target]; why != "" {
 				failed.add("%s, to %s: %s", name, target, why)
@@ -94,10 +97,10 @@ func ReportOnBackups(s *pb.State, now time.Time, zones Zones) *pb.BackupReport {
 			unscheduled.add("%s: %s", name, strings.Replace(latest, "none", "no restore point", 1))
 		}
 	}
+	summary := catalog.BackupSummary.With(len(done.lines), len(verified.lines), len(failed.lines)+len(unverified.lines), len(late.lines))
 	return &pb.BackupReport{
 		AfterMs: s.BackupReporting.GetLastMs(), Troubled: len(late.lines)+len(failed.lines)+len(unverified.lines) > 0,
-		Summary: fmt.Sprintf("backups of the last day: %d made, %d verified, %d failed; VMs without a recent restore point: %d",
-			len(done.lines), len(verified.lines), len(failed.lines)+len(unverified.lines), len(late.lines)),
+		Summary: summary.String(), CodedSummary: messagepb.Of(summary),
 		Details: strings.TrimSuffix(late.String()+failed.String()+unverified.String()+unscheduled.String()+done.String()+verified.String(), "\n"),
 	}
 }
@@ -125,15 +128,14 @@ func dueReport(in Input) []*pb.Command {
 func (d *Database) backupReportingSet(c *pb.Command, k *pb.BackupReportingSet) *pb.Result {
 	r := k.Reporting
 	if r.GetMinute() >= 24*60 {
-		return refuse(pb.Code_CODE_INVALID, "the minute %d is not within a day", r.Minute)
+		return refuse(pb.Code_CODE_INVALID, catalog.MinuteNotInDay.With(r.Minute))
 	}
 	if d.s.BackupReporting = r; r == nil {
-		d.event(c, Info, "backup-report-set", d.s.Cluster.Name, "there is no daily report about backups")
+		d.event(c, d.s.Cluster.Name, catalog.BackupReportSetOff.With())
 		return ok()
 	}
 	r.LastMs = c.AtMs
-	d.event(c, Info, "backup-report-set", d.s.Cluster.Name, "the daily report about backups is sent at %s",
-		schedule.TimeOfDayText(int(r.Minute))+" "+cmp.Or(r.Zone, "UTC"))
+	d.event(c, d.s.Cluster.Name, catalog.BackupReportSet.With(schedule.TimeOfDayText(int(r.Minute)), cmp.Or(r.Zone, "UTC")))
 	return ok()
 }
 
@@ -141,7 +143,7 @@ func (d *Database) backupReportingSet(c *pb.Command, k *pb.BackupReportingSet) *
 func (d *Database) backupReport(c *pb.Command, k *pb.BackupReport) *pb.Result {
 	r, level := d.s.BackupReporting, Info
 	if r == nil || r.LastMs != k.AfterMs {
-		return refuse(pb.Code_CODE_STALE, "the daily report about backups is not due")
+		return refuse(pb.Code_CODE_STALE, catalog.ReportNotDue.With())
 	}
 	if r.LastMs = c.AtMs; k.Troubled {
 		level = Warning
@@ -151,7 +153,7 @@ func (d *Database) backupReport(c *pb.Command, k *pb.BackupReport) *pb.Result {
 			d.s.Events[i] = &pb.Event{Id: e.Id, AtMs: e.AtMs, Level: e.Level, Kind: e.Kind, Subject: e.Subject, Text: e.Text}
 		}
 	}
-	d.event(c, level, "backup-report", d.s.Cluster.Name, "%s", k.Summary)
+	d.eventAt(c, level, d.s.Cluster.Name, catalog.BackupReport.With(k.CodedSummary.Text(k.Summary)))
 	d.s.Events[len(d.s.Events)-1].Details = k.Details
 	return ok()
 }

@@ -1,9 +1,9 @@
 package cluster
 
 import (
-	"fmt"
-
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
 )
 
@@ -17,23 +17,33 @@ func IsStandbyCopy(s *pb.State, name string) bool {
 
 // StaleCopy returns why the disks of a VM must not be backed up as current, or an empty string.
 func StaleCopy(s *pb.State, g *pb.Group) string {
+	return CodedStaleCopy(s, g).String()
+}
+
+// CodedStaleCopy is StaleCopy for texts with codes.
+func CodedStaleCopy(s *pb.State, g *pb.Group) message.Text {
 	r := s.Replicas[g.GetName()]
 	switch {
 	case IsStandbyCopy(s, g.GetName()):
-		return fmt.Sprintf("it belongs to the cluster %s now, and the copy here is stale: back it up there", r.Peer)
+		return catalog.StaleCopy.With(r.Peer)
 	case r.GetRole() == primary && g != nil && isStopped(g):
 		return replicaHolds(s, g.Name)
 	}
-	return ""
+	return message.Text{}
 }
 
 // BackupWaitsForPeer returns why a backup job waits until the peer has reported whether it took the VM over,
 // or an empty string.
 func BackupWaitsForPeer(s *pb.State, g *pb.Group, j *pb.BackupJob) string {
+	return CodedBackupWaitsForPeer(s, g, j).String()
+}
+
+// CodedBackupWaitsForPeer is BackupWaitsForPeer for texts with codes.
+func CodedBackupWaitsForPeer(s *pb.State, g *pb.Group, j *pb.BackupJob) message.Text {
 	if IsReplicaTarget(j.GetTarget()) || IsStandbyCopy(s, g.Name) { // before IdentityFormat a standby copy gets jobs, which fail
-		return ""
+		return message.Text{}
 	}
-	return StaleCopy(s, g)
+	return CodedStaleCopy(s, g)
 }
 
 // getsNoBackups reports whether Apply queues no backups of a VM.
@@ -71,7 +81,12 @@ func Unscheduled(s *pb.State, name string) string {
 
 // UnscheduledText describes the result of Unscheduled.
 func UnscheduledText(name, cluster string) string {
-	return fmt.Sprintf("%s was failed over to the cluster %s, where no schedule backs it up", name, cluster)
+	return CodedUnscheduledText(name, cluster).String()
+}
+
+// CodedUnscheduledText is UnscheduledText for texts with codes.
+func CodedUnscheduledText(name, cluster string) message.Text {
+	return catalog.UnscheduledAtSite.With(name, cluster)
 }
 
 // backupsFollowFailover is called when a site failover has moved a VM to or from this cluster.
@@ -80,9 +95,9 @@ func (d *Database) backupsFollowFailover(c *pb.Command, name string) {
 		return
 	}
 	if g := d.s.Groups[name]; g.GetBackups() != nil && IsStandbyCopy(d.s, name) {
-		d.cancelBackups(c, g, StaleCopy(d.s, g), func(j *pb.BackupJob) bool { return !IsReplicaTarget(j.Target) })
+		d.cancelBackups(c, g, CodedStaleCopy(d.s, g), func(j *pb.BackupJob) bool { return !IsReplicaTarget(j.Target) })
 	}
 	if there := Unscheduled(d.s, name); there != "" {
-		d.event(c, Warning, "backup-unscheduled", name, "%s: add one there with `clusterctl backup schedule`", UnscheduledText(name, there))
+		d.event(c, name, catalog.BackupUnscheduledAfterFailover.With(CodedUnscheduledText(name, there)))
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
 	"quorate/resources"
 )
@@ -41,7 +43,7 @@ var balanceLevels = map[string]pb.BalanceLevel{
 func ParseBalanceLevel(word string) (pb.BalanceLevel, error) {
 	l, known := balanceLevels[word]
 	if !known {
-		return 0, fmt.Errorf("%q is not a load-balancing level: choose off, rules, low, medium or high", word)
+		return 0, catalog.NoSuchBalanceLevel.Err(word)
 	}
 	return l, nil
 }
@@ -67,7 +69,7 @@ func ParseBalanceHours(words string) ([]*pb.BalanceHours, error) {
 		a, err := strconv.ParseUint(from, 10, 8)
 		b, err2 := strconv.ParseUint(until, 10, 8)
 		if !is || err != nil || err2 != nil || a > 23 || b > 23 || a == b {
-			return nil, fmt.Errorf("%q is not a time of the day: write any, or the hours between which VMs may move (UTC), as in 22-6,12-13", word)
+			return nil, catalog.BalanceHoursInvalid.Err(word)
 		}
 		out = append(out, &pb.BalanceHours{From: uint32(a), Until: uint32(b)})
 	}
@@ -150,7 +152,7 @@ func BalanceRuleOf(r *pb.BalanceRule) string { return ruleOf(r).String() }
 func (d *Database) balanceSet(c *pb.Command, k *pb.BalanceSet) *pb.Result {
 	want, next := k.Settings, &pb.BalanceSettings{}
 	if want == nil || len(k.Fields) == 0 {
-		return refuse(pb.Code_CODE_INVALID, "no load-balancing setting was given")
+		return refuse(pb.Code_CODE_INVALID, catalog.BalanceSettingMissing.With())
 	}
 	proto.Merge(next, d.s.Cluster.Balance)
 	for _, f := range k.Fields {
@@ -164,15 +166,14 @@ func (d *Database) balanceSet(c *pb.Command, k *pb.BalanceSet) *pb.Result {
 		case "rules":
 			next.Rules = want.Rules
 		default:
-			return refuse(pb.Code_CODE_INVALID, "load balancing has no setting %q: it has %s", f, strings.Join(BalanceFields, ", "))
+			return refuse(pb.Code_CODE_INVALID, catalog.NoSuchBalanceSetting.With(f, message.ListOf(BalanceFields, ", ")))
 		}
 	}
 	if err := checkBalance(next); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	d.s.Cluster.Balance = next
-	d.event(c, Info, "balance-set", d.s.Cluster.Name, "the load-balancing settings were changed, the level is %s: %s",
-		BalanceLevelOf(next.Level), strings.Join(k.Fields, ", "))
+	d.event(c, d.s.Cluster.Name, catalog.BalanceSet.With(BalanceLevelOf(next.Level), message.ListOf(k.Fields, ", ")))
 	return ok()
 }
 
@@ -180,15 +181,15 @@ func checkBalance(b *pb.BalanceSettings) error {
 	after := time.Duration(b.AfterMs) * time.Millisecond
 	switch {
 	case len(b.Hours) > maxBalanceHours:
-		return fmt.Errorf("at most %d time windows can be given, not %d", maxBalanceHours, len(b.Hours))
+		return catalog.TooManyBalanceWindows.Err(maxBalanceHours, len(b.Hours))
 	case len(b.Rules) > maxBalanceRules:
-		return fmt.Errorf("there can be %d rules at most, not %d", maxBalanceRules, len(b.Rules))
+		return catalog.TooManyBalanceRules.Err(maxBalanceRules, len(b.Rules))
 	case b.AfterMs != 0 && (after < minBalanceAfter || after > maxBalanceAfter):
-		return fmt.Errorf("a load difference must last between %v and %v before a VM moves, not %v", minBalanceAfter, maxBalanceAfter, after)
+		return catalog.BalanceDelayRange.Err(minBalanceAfter, maxBalanceAfter, after)
 	}
 	for _, h := range b.Hours {
 		if h.From > 23 || h.Until > 23 || h.From == h.Until {
-			return fmt.Errorf("the hours from %d to %d are not a time of the day", h.From, h.Until)
+			return catalog.BalanceHoursRange.Err(h.From, h.Until)
 		}
 	}
 	seen := map[string]bool{}
@@ -197,7 +198,7 @@ func checkBalance(b *pb.BalanceSettings) error {
 			return err
 		}
 		if seen[r.Name] {
-			return fmt.Errorf("two rules are named %q", r.Name)
+			return catalog.BalanceRuleNamedTwice.Err(r.Name)
 		}
 		seen[r.Name] = true
 	}
@@ -208,28 +209,28 @@ func (d *Database) nodeClassify(c *pb.Command, k *pb.NodeClassify) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
 	case n == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	case len(k.Classes) > maxClasses:
-		return refuse(pb.Code_CODE_INVALID, "a node can have at most %d classes, not %d", maxClasses, len(k.Classes))
+		return refuse(pb.Code_CODE_INVALID, catalog.TooManyClasses.With(maxClasses, len(k.Classes)))
 	}
 	for _, class := range k.Classes {
-		if err := CheckLabel(d.s, "class", class); err != nil {
-			return refuse(pb.Code_CODE_INVALID, "%v", err)
+		if err := CodedCheckLabel(d.s, catalog.NounClass.With(), class); err != nil {
+			return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 		}
 	}
 	n.Classes = slices.Compact(slices.Sorted(slices.Values(k.Classes)))
-	d.event(c, Info, "node-classes", n.Name, "node %s has %s", n.Name, classesWords(n.Classes))
+	d.event(c, n.Name, catalog.NodeClasses.With(n.Name, classesWords(n.Classes)))
 	return ok()
 }
 
-func classesWords(classes []string) string {
+func classesWords(classes []string) message.Text {
 	switch len(classes) {
 	case 0:
-		return "no class"
+		return catalog.NoClass.With()
 	case 1:
-		return "the class " + classes[0]
+		return catalog.OneClass.With(classes[0])
 	}
-	return "the classes " + strings.Join(classes, ", ")
+	return catalog.SeveralClasses.With(message.ListOf(classes, ", "))
 }
 
 // balancedLately reports whether a VM was moved to balance the load within the last
@@ -246,10 +247,9 @@ func (d *Database) refuseBalance(c *pb.Command, g *pb.Group, k *pb.MigrationStar
 	case k.Balance == "":
 		return nil
 	case c.Term != 0 && disarmed(d.s) != nil:
-		return refuse(pb.Code_CODE_REFUSED, "the cluster is disarmed: no VM is moved automatically")
+		return refuse(pb.Code_CODE_REFUSED, catalog.DisarmedNoBalancing.With())
 	case balancedLately(g, c.AtMs):
-		return refuse(pb.Code_CODE_REFUSED, "%s was moved to balance the load within the last %v, and is not moved again yet",
-			g.Name, BalancedFor)
+		return refuse(pb.Code_CODE_REFUSED, catalog.BalancedRecently.With(g.Name, BalancedFor))
 	}
 	g.BalancedMs = max(c.AtMs, 1)
 	return nil

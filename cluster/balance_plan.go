@@ -10,6 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/resources"
 )
 
@@ -54,6 +57,8 @@ type BalanceMove struct {
 	From, To uint64
 	Rule     string // the rule that caused the move, or empty
 	Why      string
+	// CodedWhy is Why with its code.
+	CodedWhy message.Text
 }
 
 // balancing is a load-balancing plan under construction.
@@ -117,7 +122,8 @@ func (b *balancing) mayMove(g *pb.Group, to uint64) bool {
 	}
 	b.with.applyPolicy(g, set)
 	if set[at].Unfit == "" {
-		set[at].Unfit = b.unfit(g, to, LeaveLive)
+		unfitText := b.unfit(g, to, LeaveLive)
+		set[at].Unfit, set[at].CodedUnfit = unfitText.String(), unfitText
 	}
 	return set[at].Instead(&set[1-at], needOf(g))
 }
@@ -204,20 +210,25 @@ func (b *balancing) applyRule(r resources.Rule, g *pb.Group, value int64) {
 		switch {
 		case c.Unfit != "":
 		case !slices.Contains(b.s.Nodes[c.ID].Classes, r.Class):
-			c.Unfit = "it does not have the class " + r.Class
+			unfitText := catalog.LacksClass.With(r.Class)
+			c.Unfit, c.CodedUnfit = unfitText.String(), unfitText
 		case at < 0 || !b.hosts[at].Takes:
-			c.Unfit = "its load is unknown, or about to change"
+			unfitText := catalog.LoadUnknown.With()
+			c.Unfit, c.CodedUnfit = unfitText.String(), unfitText
 		case b.hosts[at].With(takes) > ruleFills:
-			c.Unfit = "its own load is too high"
+			unfitText := catalog.LoadTooHigh.With()
+			c.Unfit, c.CodedUnfit = unfitText.String(), unfitText
 		default:
-			c.Unfit = b.unfit(g, c.ID, LeaveLive)
+			unfitText := b.unfit(g, c.ID, LeaveLive)
+			c.Unfit, c.CodedUnfit = unfitText.String(), unfitText
 		}
 	}
 	if p := resources.Place(needOf(g), set); p.Node != 0 {
 		from, to := &b.hosts[b.hostIndex(g.Owner)], &b.hosts[b.hostIndex(p.Node)]
 		from.Used, to.Used = from.Used.Minus(takes), to.Used.Plus(takes)
+		why := catalog.BalanceRuleApplies.With(r.Name, r.Measure, value/10)
 		b.addMove(g, BalanceMove{
-			Group: g.Name, From: g.Owner, To: p.Node, Rule: r.Name, Why: fmt.Sprintf("rule %s, its %s is at %d%%", r.Name, r.Measure, value/10),
+			Group: g.Name, From: g.Owner, To: p.Node, Rule: r.Name, Why: why.String(), CodedWhy: why,
 		})
 	}
 }
@@ -243,9 +254,8 @@ func (b *balancing) spread(by resources.Eagerness, gives func(uint64) bool, most
 		if !more {
 			return
 		}
-		b.addMove(b.s.Groups[m.Guest], BalanceMove{Group: m.Guest, From: m.From, To: m.To, Why: fmt.Sprintf(
-			"the load of %s is %d%%; after the migration it will be %d%%, and that of %s %d%%",
-			nodeNamed(b.s, m.From), m.Before/10, m.Left/10, nodeNamed(b.s, m.To), m.There/10)})
+		why := catalog.LoadForecast.With(nodeNamed(b.s, m.From), m.Before/10, m.Left/10, nodeNamed(b.s, m.To), m.There/10)
+		b.addMove(b.s.Groups[m.Guest], BalanceMove{Group: m.Guest, From: m.From, To: m.To, Why: why.String(), CodedWhy: why})
 	}
 }
 
@@ -256,12 +266,12 @@ func (b *balancing) keepReserve() {
 	}
 	before := map[string]uint32{}
 	for _, x := range Shortages(b.s, b.h, nil, b.with.wallMS) {
-		before[nodeNames(b.s, x.Lost)] = x.Count
+		before[nodeNames(b.s, x.Lost).String()] = x.Count
 	}
 	worse := func(n int) bool {
 		s := afterMoves(b.s, b.moves[:n])
 		return slices.ContainsFunc(Shortages(s, HoldingsOf(s), nil, b.with.wallMS), func(x *pb.Shortage) bool {
-			return x.Count > before[nodeNames(s, x.Lost)]
+			return x.Count > before[nodeNames(s, x.Lost).String()]
 		})
 	}
 	for n := len(b.moves); n > 0 && worse(n); n = len(b.moves) {
@@ -395,7 +405,11 @@ func balanceCommands(moves []BalanceMove) []*pb.Command {
 
 // BalanceCommand returns the command that starts a planned load-balancing migration.
 func BalanceCommand(m BalanceMove) *pb.Command {
+	balance := cmp.Or(m.CodedWhy.Or(m.Why), catalog.LoadBalancing.With())
 	return &pb.Command{
-		Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: m.Group, To: m.To, Balance: cmp.Or(m.Why, "load balancing")}},
+		Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{
+			Group: m.Group, To: m.To, Balance: balance.String(),
+			CodedBalance: messagepb.Of(balance),
+		}},
 	}
 }

@@ -3,7 +3,6 @@ package cluster
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/resources"
 )
 
@@ -85,7 +85,7 @@ func ReplayBalance(recording []byte, change *pb.BalanceSet) (*Replayed, error) {
 	d := &Database{s: s, recent: map[uint64]*pb.Result{}, holdings: HoldingsOf(s)}
 	if len(change.GetFields()) > 0 {
 		if res := d.balanceSet(&pb.Command{}, change); res.Code != pb.Code_CODE_OK {
-			return nil, fmt.Errorf("%s", res.Message)
+			return nil, res.CodedMessage.Text(res.Message).Err()
 		}
 	}
 	if s.Cluster.Balance.GetLevel() == pb.BalanceLevel_BALANCE_LEVEL_OFF {
@@ -109,12 +109,14 @@ func ReplayBalance(recording []byte, change *pb.BalanceSet) (*Replayed, error) {
 			from := s.Groups[k.Group].GetOwner()
 			cmd.Id, cmd.AtMs = uint64(len(out.Moves)+1), ms
 			if res := d.apply(cmd); res.Code != pb.Code_CODE_OK {
-				return nil, fmt.Errorf("the recording does not fit the cluster that it describes: %s", res.Message)
+				return nil, catalog.RecordingUnfit.Err(res.CodedMessage.Text(res.Message))
 			}
 			g := s.Groups[k.Group]
 			g.Migration, g.Owner, g.Status.Node = nil, k.To, k.To
 			d.holdings.follow(s, g.Name)
-			out.Moves, out.AtMS = append(out.Moves, BalanceMove{Group: g.Name, From: from, To: k.To, Why: k.Balance}), append(out.AtMS, ms)
+			why := k.CodedBalance.Text(k.Balance)
+			out.Moves, out.AtMS = append(out.Moves, BalanceMove{Group: g.Name, From: from, To: k.To, Why: why.String(), CodedWhy: why}),
+				append(out.AtMS, ms)
 		}
 	}
 	return out, nil
@@ -143,24 +145,24 @@ func readRecording(recording []byte) (lines []recorded, s *pb.State, err error) 
 		}
 		var x Sample
 		if err := json.Unmarshal(line, &x); err != nil {
-			return nil, nil, fmt.Errorf("line %d is not part of a recording: %w", n, err)
+			return nil, nil, catalog.RecordingLineInvalid.Err(n, err)
 		}
 		if len(lines) == 0 {
 			first = x.Cluster
 		} else if x.AtMS < lines[len(lines)-1].atMS {
-			return nil, nil, fmt.Errorf("line %d is earlier than the line before it", n)
+			return nil, nil, catalog.RecordingOutOfOrder.Err(n)
 		}
 		lines = append(lines, recorded{x.AtMS, line})
 	}
 	s = &pb.State{}
 	switch {
 	case len(lines) == 0:
-		return nil, nil, fmt.Errorf("the recording is empty")
+		return nil, nil, catalog.RecordingEmpty.Err()
 	case lines[len(lines)-1].atMS-lines[0].atMS > maxReplayed.Milliseconds():
-		return nil, nil, fmt.Errorf("the recording is longer than %v", maxReplayed)
+		return nil, nil, catalog.RecordingTooLong.Err(maxReplayed)
 	}
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(first, s); err != nil || s.Cluster == nil {
-		return nil, nil, fmt.Errorf("the first line does not describe the cluster: the beginning of the recording is missing")
+		return nil, nil, catalog.RecordingWithoutStart.Err()
 	}
 	return lines, s, nil
 }

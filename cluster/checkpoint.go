@@ -6,6 +6,9 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/mutant"
 )
 
@@ -54,10 +57,10 @@ func withCheckpoints(s *pb.State, l Local, g *pb.Group, others []Action) []Actio
 	case m.Hung:
 		return others
 	case !usable && checkpointsBusy(g) && (!here || cp.Work == 0):
-		return append(others, endCheckpoints(g, "its node does not reach "+cmp.Or(UnusableVolume(l, g), g.Volume)))
+		return append(others, endCheckpoints(g, catalog.ItsNodeLacksVolume.With(cmp.Or(UnusableVolume(l, g), g.Volume))))
 	case cp.Work != 0:
 	case cp.Request != nil && !reverting(g) && g.Status.GetState() == pb.GroupState_GROUP_STATE_PAUSED:
-		return append(others, endCheckpoints(g, "the VM is paused"+withReason(g.Status.Detail)))
+		return append(others, endCheckpoints(g, catalog.VMIsPaused.With(withReason(g.Status.CodedDetail.Text(g.Status.Detail)))))
 	case !usable, !mayBeginWork(g), workClaimed(s, g), here != isOnline(g), here && !m.Running, !checkpointsDue(s, l, g):
 		return others
 	}
@@ -111,8 +114,11 @@ func mergeHeldUp(s *pb.State, g *pb.Group, running bool) bool {
 
 // endCheckpoints returns the action that fails a VM's checkpoint operation and request before its QEMU
 // process was touched.
-func endCheckpoints(g *pb.Group, why string) Action {
-	end := &pb.CheckpointsEnd{Group: g.Name, Epoch: g.Epoch, Work: g.Checkpoints.Work, Request: g.Checkpoints.Request.GetId(), Fault: why}
+func endCheckpoints(g *pb.Group, why message.Text) Action {
+	end := &pb.CheckpointsEnd{
+		Group: g.Name, Epoch: g.Epoch, Work: g.Checkpoints.Work, Request: g.Checkpoints.Request.GetId(),
+		Fault: why.String(), CodedFault: messagepb.Of(why),
+	}
 	return Report{What: storageReport(g.Name), Command: &pb.Command{Kind: &pb.Command_CheckpointsEnd{CheckpointsEnd: end}}}
 }
 

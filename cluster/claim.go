@@ -6,8 +6,9 @@ import (
 	"strconv"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
-	"quorate/internal/shell"
 )
 
 // A request handler that touches the files of a VM first commits a claim (TaskBegin), and waits until the claim is granted. Until
@@ -48,11 +49,11 @@ func ClaimStatus(s *pb.State, id uint64) (granted bool, over string) {
 func refuseLostClaim(s *pb.State, id uint64) *pb.Result {
 	switch t := TaskByID(s, id); {
 	case t == nil:
-		return refuse(pb.Code_CODE_REFUSED, "task %d has ended", id)
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskIDEnded.With(id))
 	case t.CancelledBy != "":
-		return refuse(pb.Code_CODE_REFUSED, "%s was cancelled by %s", TaskTitle(t), t.CancelledBy)
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskCancelledBy.With(CodedTaskTitle(t), t.CancelledBy))
 	default:
-		return refuse(pb.Code_CODE_REFUSED, "%s has ended%s", TaskTitle(t), withReason(t.Reason))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskHasEnded.With(CodedTaskTitle(t), withReason(t.CodedReason.Text(t.Reason))))
 	}
 }
 
@@ -60,9 +61,9 @@ func (d *Database) taskBegin(c *pb.Command, k *pb.TaskBegin) *pb.Result {
 	op, known := operations[k.Operation]
 	switch n := d.s.Nodes[k.Node]; {
 	case !known || op.kind == byOwner || k.Machine == "" && op.kind != byHandlerAside:
-		return refuse(pb.Code_CODE_INVALID, "the operation %v on %q cannot be claimed", k.Operation, k.Machine)
+		return refuse(pb.Code_CODE_INVALID, catalog.OperationNotClaimable.With(k.Operation, k.Machine))
 	case !d.up(k.Node) || n.Epoch != k.NodeEpoch:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not up: ask another node", d.nodeName(k.Node))
+		return refuse(pb.Code_CODE_REFUSED, catalog.AskAnotherNode.With(d.nodeName(k.Node)))
 	}
 	if op.kind != byHandlerAside {
 		if res := d.refuseClaim(c, k); res != nil {
@@ -85,7 +86,7 @@ func (d *Database) refuseClaim(c *pb.Command, k *pb.TaskBegin) *pb.Result {
 		made = k.Machine
 	}
 	if d.s.Groups[made] != nil {
-		return refuse(pb.Code_CODE_REFUSED, "there is already a VM or group %s: choose another name", made)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NameOfVMOrGroupTaken.With(made))
 	}
 	if res := d.admit(c, k.Machine, k.Operation); res != nil {
 		return res
@@ -97,7 +98,7 @@ func (d *Database) refuseClaim(c *pb.Command, k *pb.TaskBegin) *pb.Result {
 	}
 	g := d.s.Groups[k.Machine]
 	if g.GetType() == TypeVM && op.kind == byHandlerWhileOff && !isStopped(g) {
-		return refuse(pb.Code_CODE_REFUSED, "%s is not off: stop it first with `clusterctl vm stop %s`", g.Name, shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED, catalog.StopVMFirst.With(g.Name))
 	}
 	return nil
 }
@@ -108,9 +109,9 @@ func (d *Database) taskCommit(c *pb.Command, k *pb.TaskCommit) *pb.Result {
 	case t == nil || t.CancelledBy != "":
 		return refuseLostClaim(d.s, k.Id)
 	case t.Waiting:
-		return refuse(pb.Code_CODE_REFUSED, "%s has not begun", TaskTitle(t))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskNotBegun.With(CodedTaskTitle(t)))
 	case !d.up(t.Node):
-		return refuse(pb.Code_CODE_REFUSED, "%s, which runs %s, is down", d.nodeName(t.Node), TaskTitle(t))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskNodeDown.With(d.nodeName(t.Node), CodedTaskTitle(t)))
 	}
 	t.Committed, t.CommittedMs = true, cmp.Or(t.CommittedMs, c.AtMs)
 	return ok()
@@ -121,19 +122,19 @@ func (d *Database) taskEnd(c *pb.Command, k *pb.TaskEnd) *pb.Result {
 	switch {
 	case t == nil:
 	case k.Reason == "":
-		d.endClaim(c, t, taskDone, "")
+		d.endClaim(c, t, taskDone, message.Text{})
 	case k.Cancelled || t.CancelledBy != "":
 		t.CancelledBy = cmp.Or(t.CancelledBy, t.By)
-		d.endClaim(c, t, taskCancelled, k.Reason)
+		d.endClaim(c, t, taskCancelled, message.Plain(k.Reason))
 	default:
-		d.endClaim(c, t, taskFailed, k.Reason)
+		d.endClaim(c, t, taskFailed, message.Plain(k.Reason))
 	}
 	return ok()
 }
 
-func (d *Database) endClaim(c *pb.Command, t *pb.Task, outcome pb.TaskOutcome, reason string) {
+func (d *Database) endClaim(c *pb.Command, t *pb.Task, outcome pb.TaskOutcome, reason message.Text) {
 	d.s.Claims = slices.DeleteFunc(d.s.Claims, func(other *pb.Task) bool { return other == t })
-	t.Reason = reason
+	t.Reason, t.CodedReason = d.split(reason)
 	d.recordEnd(c, t, outcome)
 }
 
@@ -144,8 +145,8 @@ func (d *Database) followClaims(c *pb.Command) {
 		n := d.s.Nodes[t.Node]
 		fenced := n.GetState() == pb.NodeState_NODE_STATE_DOWN && fencedWhereReached(d.s, n)
 		if n.GetEpoch() != t.NodeEpoch || fenced {
-			d.endClaim(c, t, taskFailed, "its node "+d.nodeName(t.Node)+" was lost")
-			d.event(c, Warning, "task-failed", t.Machine, "%s did not finish, because %s: repeat the command", TaskTitle(t), t.Reason)
+			d.endClaim(c, t, taskFailed, catalog.TaskNodeLost.With(d.nodeName(t.Node)))
+			d.event(c, t.Machine, catalog.TaskFailed.With(CodedTaskTitle(t), t.CodedReason.Text(t.Reason)))
 		}
 	}
 	for _, t := range d.s.Claims {

@@ -4,7 +4,8 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // A control is a restart, reset, pause or resume of a VM's process. It is committed first, the owner executes it, and it
@@ -60,11 +61,11 @@ func pausedOnRequest(g *pb.Group) bool {
 }
 
 // controlState completes the sentence "it is ...".
-func controlState(ctl *pb.Control) string {
+func controlState(ctl *pb.Control) message.Text {
 	if ctl.Paused {
-		return "paused"
+		return catalog.ParticiplePaused.With()
 	}
-	return "being " + operations[ctl.Operation].participle
+	return catalog.BeingDone.With(operations[ctl.Operation].participle)
 }
 
 func (d *Database) applyControl(c *pb.Command) *pb.Result {
@@ -81,58 +82,57 @@ func (d *Database) groupControl(c *pb.Command, k *pb.GroupControl) *pb.Result {
 	g, op := d.s.Groups[k.Name], k.Operation
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case !operations[op].control:
-		return refuse(pb.Code_CODE_INVALID, "the command for %s says neither restart, reset, pause nor resume", k.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.ControlMissing.With(k.Name))
 	}
 	participle := operations[op].participle
 	switch busy := d.admit(c, g.Name, op); {
 	case g.Type != TypeVM:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not a VM: only a VM can be %s", g.Name, participle)
+		return refuse(pb.Code_CODE_REFUSED, catalog.ControlNeedsVM.With(g.Name, participle))
 	case busy != nil:
 		return busy
 	case !d.up(g.Owner):
-		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.OwnerOfVMDown.With(d.nodeName(g.Owner), g.Name))
 	case pausedOnRequest(g) && op == opRestart, pausedOnRequest(g) && op == opReset:
-		return refuse(pb.Code_CODE_REFUSED, "%s is paused: run `clusterctl vm resume %s` first", g.Name, shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED, catalog.ResumeItFirst.With(g.Name))
 	case g.Status.GetState() == pb.GroupState_GROUP_STATE_PAUSED && !pausedOnRequest(g):
-		return refuse(pb.Code_CODE_REFUSED, "%s cannot be %s, because a fault has paused it%s. It resumes by itself when that is repaired; "+
-			"`clusterctl vm stop %s --hard` cuts its power", g.Name, participle, withReason(g.Status.Detail), shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED,
+			catalog.PausedByFault.With(g.Name, participle, withReason(g.Status.CodedDetail.Text(g.Status.Detail))))
 	case !isOnline(g) && !pausedOnRequest(g):
-		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s), so it cannot be %s: start it with `clusterctl vm start %s`",
-			g.Name, GroupStateOf(g.Status.GetState()), participle, shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED, catalog.ControlNeedsRunningVM.With(g.Name, GroupStateOf(g.Status.GetState()), participle))
 	}
-	d.failTask(g, opPause, "the VM was asked to resume")
+	d.failTask(g, opPause, catalog.AskedToResume.With())
 	d.s.NextControl++
 	g.Control = &pb.Control{Id: d.s.NextControl, Operation: op}
 	if op == opRestart {
 		g.HardStop, g.StopTimeoutMs = false, 0
 		d.allowStart(g)
 	}
-	d.event(c, Info, "group-wanted", g.Name, "%s will be %s", g.Name, participle)
+	d.event(c, g.Name, catalog.GroupWantedControl.With(g.Name, participle))
 	return &pb.Result{Number: g.Control.Id}
 }
 
 func (d *Database) groupControlEnd(c *pb.Command, k *pb.GroupControlEnd) *pb.Result {
 	g := d.s.Groups[k.Name]
 	if k.Id == 0 || !(ControlMachine{Group: k.Name, ID: k.Id, Operation: k.Operation}).Wanted(d.s) {
-		return refuse(pb.Code_CODE_STALE, "the %s of %s has ended", operations[k.Operation].noun, k.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.ControlHasEnded.With(operations[k.Operation].noun, k.Name))
 	}
-	setState := func(state pb.GroupState, detail string) {
-		if g.Status.State != state || g.Status.Detail != detail {
-			g.Status.State, g.Status.Detail, g.Status.AtMs = state, detail, c.AtMs
-			d.event(c, Info, "group-state", g.Name, "%s is %s on %s%s", g.Name, GroupStateOf(state), d.nodeName(g.Owner), withReason(detail))
+	setState := func(state pb.GroupState, detail message.Text) {
+		if g.Status.State != state || g.Status.Detail != detail.String() {
+			g.Status.State, g.Status.Detail, g.Status.CodedDetail, g.Status.AtMs = state, detail.String(), d.coded(detail), c.AtMs
+			d.event(c, g.Name, catalog.GroupStateControl.With(g.Name, GroupStateOf(state), d.nodeName(g.Owner), withReason(detail)))
 		}
 	}
 	switch {
 	case k.Fault != "":
-		d.cancelControl(g, k.Fault)
+		d.cancelControl(g, message.Plain(k.Fault))
 	case k.Operation == opPause:
 		g.Control.Paused = true
-		setState(pb.GroupState_GROUP_STATE_PAUSED, PausedOnRequest)
+		setState(pb.GroupState_GROUP_STATE_PAUSED, catalog.OnRequest.With())
 	case k.Operation == opResume:
 		g.Control = nil
-		setState(pb.GroupState_GROUP_STATE_ONLINE, "")
+		setState(pb.GroupState_GROUP_STATE_ONLINE, message.Text{})
 	default:
 		g.Control, g.Health = nil, nil // a guest that boots has not failed its health checks
 	}
@@ -140,7 +140,7 @@ func (d *Database) groupControlEnd(c *pb.Command, k *pb.GroupControlEnd) *pb.Res
 }
 
 // cancelControl ends a control without its effect. QEMU may have executed a pause already, so a resume follows it.
-func (d *Database) cancelControl(g *pb.Group, why string) {
+func (d *Database) cancelControl(g *pb.Group, why message.Text) {
 	ctl := g.Control
 	d.failTask(g, ctl.Operation, why)
 	switch {
@@ -154,7 +154,7 @@ func (d *Database) cancelControl(g *pb.Group, why string) {
 }
 
 // endPause resumes a VM that is paused, or is being paused.
-func (d *Database) endPause(g *pb.Group, why string) {
+func (d *Database) endPause(g *pb.Group, why message.Text) {
 	if g.Control.GetOperation() == opPause {
 		d.cancelControl(g, why)
 	}
@@ -184,22 +184,22 @@ func (d *Database) followControl(g *pb.Group) {
 	switch ended := g.Status.GetEpoch() != g.Epoch || !hasProcess(g.Status.GetState()); {
 	case ended && !stops && ctl.Operation == opRestart:
 		if t := ControlTask(d.s, g.Name, opRestart, ctl.Id); t != nil && g.Status.GetEnding() == pb.Ending_ENDING_LATE {
-			t.Detail = restartAfterCut
+			t.Detail, t.CodedDetail = d.split(catalog.ByCuttingPower.With())
 		}
 		g.Control = nil
 	case ended:
-		d.failTask(g, ctl.Operation, "the VM's process has ended")
+		d.failTask(g, ctl.Operation, catalog.VMProcessHasEnded.With())
 		g.Control = nil
 	case stops && g.HardStop:
-		d.failTask(g, ctl.Operation, stopped)
+		d.failTask(g, ctl.Operation, catalog.VMWasStopped.With())
 		g.Control = nil
 	case stops && ctl.Operation == opResume:
-		d.failTask(g, opResume, stopped)
+		d.failTask(g, opResume, catalog.VMWasStopped.With())
 		ctl.Silent = true
 	case stops:
-		d.cancelControl(g, stopped)
+		d.cancelControl(g, catalog.VMWasStopped.With())
 	case g.Saving != nil:
-		d.endPause(g, "the VM was saved")
+		d.endPause(g, catalog.VMWasSaved.With())
 	}
 }
 
@@ -215,13 +215,13 @@ func controlActions(s *pb.State, l Local, g *pb.Group, m LocalMachine) (out []Ac
 	case m.Hung && ctl.Silent && g.Desire != pb.Desire_DESIRE_STARTED:
 		return nil, false // the stop kills the process
 	case ctl.Paused && (m.Hung || !m.Running):
-		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, PausedOnRequest), true
+		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, catalog.OnRequest.With()), true
 	case claimed:
 		return nil, true
 	case ctl.Operation == opRestart:
-		return append(report(l, g, pb.GroupState_GROUP_STATE_STOPPING, ""), StopMachine{Group: g.Name}), true
+		return append(report(l, g, pb.GroupState_GROUP_STATE_STOPPING, message.Text{}), StopMachine{Group: g.Name}), true
 	case m.Hung && ctl.Silent:
-		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, "QEMU does not answer"), true
+		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, catalog.QEMUDoesNotAnswer.With()), true
 	case m.Hung:
 		return []Action{Report{What: "control/" + g.Name, Command: act.End("QEMU does not answer")}}, true
 	case CaptureOpen(g), !l.Lease: // a backup pauses and resumes the VM too

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/mutant"
 	"quorate/quorum"
 )
@@ -207,14 +210,14 @@ func (c *Controller) checkLiveness(in Input, n *pb.Node) []*pb.Command {
 	}
 	switch {
 	case noRaft >= p.Dead && keeperSilent:
-		return c.downSilent(in, n, fmt.Sprintf("%s has not answered for %s", n.Name, seconds(unheard)))
+		return c.downSilent(in, n, catalog.NodeSilentFor.With(n.Name, seconds(unheard)))
 	case in.Now.Sub(in.LeaderSince) > p.Lease && noLease > p.Lease+p.LeaseMargin():
-		return c.downSilent(in, n, fmt.Sprintf("%s has not renewed its lease for %s", n.Name, seconds(noLease)))
+		return c.downSilent(in, n, catalog.LeaseNotRenewed.With(n.Name, seconds(noLease)))
 	}
-	if lost := c.lostPath(in, n); lost != "" {
+	if lost := c.lostPath(in, n); !lost.IsZero() {
 		return c.declareDown(in, n, lost)
 	}
-	if holds := c.blocksVolume(in, n); holds != "" {
+	if holds := c.blocksVolume(in, n); !holds.IsZero() {
 		return c.declareDown(in, n, holds)
 	}
 	// After a power cut, the last renewal may be a little later than the last message of raft. That does not show that noded runs.
@@ -235,7 +238,7 @@ type withoutPath struct {
 
 // lostPath returns a reason if a node has had no path for too long to a volume that it coordinates
 // or that its VMs are on.
-func (c *Controller) lostPath(in Input, n *pb.Node) string {
+func (c *Controller) lostPath(in Input, n *pb.Node) message.Text {
 	var lost []string
 	for name, v := range in.State.Volumes {
 		if v.Status[n.Id].GetState() != PathLost {
@@ -262,12 +265,12 @@ func (c *Controller) lostPath(in Input, n *pb.Node) string {
 		of.volume, of.through = name, through
 		c.pathLost[n.Id] = of
 		if d := in.Now.Sub(of.since); d >= c.profile.PathLost {
-			return fmt.Sprintf("%s has had no path to %s, which it uses, for %s", n.Name, name, seconds(d))
+			return catalog.NodeWithoutPathFor.With(n.Name, name, seconds(d))
 		}
-		return ""
+		return message.Text{}
 	}
 	delete(c.pathLost, n.Id)
-	return ""
+	return message.Text{}
 }
 
 func (c *Controller) othersReach(in Input, v *pb.Volume, but uint64) bool {
@@ -282,24 +285,24 @@ func (c *Controller) othersReach(in Input, v *pb.Volume, but uint64) bool {
 // declareDown declares a node dead, and chooses the node that fences it: the leader, or another node if
 // the leader itself is dead. The reason is shown while the node is down, and describes the moment
 // of the decision.
-func (c *Controller) declareDown(in Input, n *pb.Node, reason string) []*pb.Command {
+func (c *Controller) declareDown(in Input, n *pb.Node, reason message.Text) []*pb.Command {
 	fencer := c.fencer(in, n.Id)
 	if fencer == 0 {
 		return nil
 	}
 	// Gossip detects failures late, so "alive" proves nothing.
 	if said := in.Gossip[n.Id]; said != "" && said != "alive" && n.State == pb.NodeState_NODE_STATE_UP {
-		reason += "; gossip also reports it as " + said
+		reason = message.Concat(reason, catalog.GossipAgrees.With(said))
 	}
 	last := later(in.LeaderSince.Add(-in.Quiet), later(in.Heard[n.Id].Raft, in.Heard[n.Id].Renewed))
 	return []*pb.Command{{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{
-		Node: n.Id, Epoch: n.Epoch, Fencer: fencer, Reason: reason,
+		Node: n.Id, Epoch: n.Epoch, Fencer: fencer, Reason: reason.String(), CodedReason: messagepb.Of(reason),
 		SilentMs: max(in.Now.Sub(last).Milliseconds(), 1), LedMs: in.Now.Sub(in.LeaderSince).Milliseconds(),
 	}}}}
 }
 
 // downSilent declares a node dead because the leader no longer hears from it.
-func (c *Controller) downSilent(in Input, n *pb.Node, reason string) []*pb.Command {
+func (c *Controller) downSilent(in Input, n *pb.Node, reason message.Text) []*pb.Command {
 	out := c.declareDown(in, n, reason)
 	for _, cmd := range out {
 		cmd.GetNodeDown().Silent = FormatOf(in.State) >= plannedFormat
@@ -345,7 +348,7 @@ func (c *Controller) fence(in Input, n *pb.Node) []*pb.Command {
 	}
 	var out []*pb.Command
 	if f := in.State.Nodes[n.Fence.Fencer]; f == nil || f.State != pb.NodeState_NODE_STATE_UP {
-		out = append(out, c.declareDown(in, n, n.Fence.Reason)...)
+		out = append(out, c.declareDown(in, n, n.Fence.CodedReason.Text(n.Fence.Reason))...)
 	}
 	if !proves(n.Fence, pb.ProofKind_PROOF_KIND_LEASE_OVER, "") && (in.Now.After(c.LeaseEnd(in, n.Id)) || mutant.On("lease not waited for")) {
 		out = append(out, &pb.Command{Kind: &pb.Command_FenceProof{FenceProof: &pb.FenceProof{
@@ -396,12 +399,15 @@ func (c *Controller) reassignVolumes(in Input) []*pb.Command {
 			have = coordinated(in.State)
 		}
 		if to := c.coordinator(in, v, have); to != 0 {
-			reason := "its coordinator was removed"
+			reason := catalog.CoordinatorRemoved.With()
 			if old != nil {
-				reason = old.Name + " is down and can no longer write to it"
+				reason = catalog.CoordinatorFenced.With(old.Name)
 			}
 			out = append(out, &pb.Command{
-				Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: name, Epoch: v.Epoch, To: to, Reason: reason}},
+				Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{
+					Name: name, Epoch: v.Epoch, To: to, Reason: reason.String(),
+					CodedReason: messagepb.Of(reason),
+				}},
 			})
 		}
 	}

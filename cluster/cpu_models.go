@@ -1,10 +1,10 @@
 package cluster
 
 import (
-	"fmt"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // recentModelsFormat is the database format from which all nodes know recentModels.
@@ -25,8 +25,7 @@ func modelKnownIn(format uint32, model string) bool {
 // CheckCPUModelFormat returns an error if a model cannot be the cluster's yet, because a node may run a version that does not know it.
 func CheckCPUModelFormat(s *pb.State, model string) error {
 	if FormatOf(s) < recentModelsFormat && slices.Contains(recentModels, model) {
-		return fmt.Errorf("the CPU model %s needs format %d of the database: upgrade all nodes, then run `clusterctl cluster upgrade`",
-			model, recentModelsFormat)
+		return catalog.CPUModelNeedsFormat.Err(model, recentModelsFormat)
 	}
 	return nil
 }

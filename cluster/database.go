@@ -6,6 +6,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/mutant"
 )
 
@@ -46,7 +49,8 @@ func (d *Database) Clone() *Database { return newDatabase(proto.CloneOf(d.s)) }
 func Found(c *pb.Cluster, first *pb.Node) *Database {
 	d := NewDatabase()
 	d.s.Cluster = c
-	d.s.Quorum = &pb.Quorum{Mode: pb.QuorumMode_QUORUM_MODE_NODE_MAJORITY, Why: "one node"}
+	why := catalog.OneNode.With()
+	d.s.Quorum = &pb.Quorum{Mode: pb.QuorumMode_QUORUM_MODE_NODE_MAJORITY, Why: why.String(), CodedWhy: messagepb.Of(why)}
 	first.State, first.Epoch = pb.NodeState_NODE_STATE_UP, 1
 	d.s.Nodes = map[uint64]*pb.Node{first.Id: first}
 	d.s.NextNode = first.Id + 1
@@ -92,7 +96,7 @@ func (d *Database) Apply(c *pb.Command, term uint64) (*pb.Result, error) {
 		return nil, fmt.Errorf("command %d of a database of format %d: %w", c.Id, FormatOf(d.s), err)
 	}
 	if d.s.Cluster == nil {
-		return refuse(pb.Code_CODE_REFUSED, "this replica has not received the database yet"), nil
+		return refuse(pb.Code_CODE_REFUSED, catalog.ReplicaWithoutDatabase.With()), nil
 	}
 	if res, done := d.recent[c.Id]; done {
 		return res, nil
@@ -100,12 +104,12 @@ func (d *Database) Apply(c *pb.Command, term uint64) (*pb.Result, error) {
 	var res *pb.Result
 	switch {
 	case c.Term != 0 && c.Term != term && !mutant.On("yesterday's leader decides"):
-		res = refuse(pb.Code_CODE_STALE, "the command is from the leader of term %d, but the current term is %d", c.Term, term)
+		res = refuse(pb.Code_CODE_STALE, catalog.StaleTerm.With(c.Term, term))
 	case need > FormatOf(d.s):
-		res = refuse(pb.Code_CODE_REFUSED, "%s", tooEarly(d.s, need))
+		res = refuse(pb.Code_CODE_REFUSED, tooEarly(d.s, need))
 	default:
 		d.term = term
-		res = d.execute(c)
+		res = d.execute(FitFormat(d.s, c))
 	}
 	d.remember(c.Id, res)
 	return res, nil
@@ -130,6 +134,10 @@ func (d *Database) execute(c *pb.Command) *pb.Result {
 
 // remember keeps a result, and drops the oldest beyond maxRecent.
 func (d *Database) remember(id uint64, res *pb.Result) {
+	if res.CodedMessage != nil && FormatOf(d.s) < CodeFormat {
+		res = proto.CloneOf(res)
+		res.CodedMessage = nil
+	}
 	d.recent[id] = res
 	d.s.Recent = append(d.s.Recent, &pb.Applied{Id: id, Result: res})
 	for len(d.s.Recent) > maxRecent {
@@ -140,51 +148,14 @@ func (d *Database) remember(id uint64, res *pb.Result) {
 
 func ok() *pb.Result { return &pb.Result{} }
 
-func refuse(code pb.Code, format string, a ...any) *pb.Result {
-	return &pb.Result{Code: code, Message: fmt.Sprintf(format, a...)}
+func refuse(code pb.Code, why message.Text) *pb.Result {
+	return &pb.Result{Code: code, Message: why.String(), CodedMessage: messagepb.Of(why)}
 }
 
-// lists maps each kind of object to the command that lists it.
-var lists = map[string]string{
-	"backup schedule": "`clusterctl backup schedule list`",
-	"backup target":   "`clusterctl backup target list`",
-	"group":           "`clusterctl group list`; make a new VM highly available with `clusterctl vm add`",
-	"directory":       "`clusterctl directory list`",
-	"disk":            "`clusterctl disk list`",
-	"network":         "`clusterctl network list`",
-	"target":          "`clusterctl notify list`",
-	"rule":            "`clusterctl rule list`",
-	"virtual network": "`clusterctl vnet list`",
-	"volume":          "`clusterctl csv list`",
-}
+func notFound(text message.Text) *pb.Result { return refuse(pb.Code_CODE_NOT_FOUND, text) }
 
-func notFound(what, name string) *pb.Result {
-	text := fmt.Sprintf("there is no %s %q", what, name)
-	if list := lists[what]; list != "" {
-		text += ": see " + list
-	}
-	return refuse(pb.Code_CODE_NOT_FOUND, "%s", text)
-}
-
-func stale(what string, have, want uint64) *pb.Result {
-	return refuse(pb.Code_CODE_STALE, "%s is at epoch %d, but the command is from epoch %d", what, have, want)
-}
-
-// Levels of events.
-const (
-	Info    = "info"
-	Warning = "warning"
-	Error   = "error"
-)
-
-func (d *Database) event(c *pb.Command, level, kind, subject, format string, a ...any) {
-	d.s.NextEvent++
-	d.s.Events = append(d.s.Events, &pb.Event{
-		Id: d.s.NextEvent, AtMs: c.AtMs, Level: level, Kind: kind, Subject: subject, Text: fmt.Sprintf(format, a...), By: c.AskedBy,
-	})
-	if over := len(d.s.Events) - maxEvents; over > 0 {
-		d.s.Events = d.s.Events[over:]
-	}
+func stale(what message.Text, have, want uint64) *pb.Result {
+	return refuse(pb.Code_CODE_STALE, catalog.StaleEpoch.With(what, have, want))
 }
 
 // nodeName returns the name of a node for an event.

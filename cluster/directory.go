@@ -2,6 +2,7 @@ package cluster
 
 import (
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // A volume may be a directory on a file system that all nodes share (NFSv4, GFS2, OCFS2, CephFS). It has no
@@ -10,17 +11,17 @@ import (
 // breaking the locks that its VMs hold on their disks.
 
 func refuseDirectory(v *pb.Volume) *pb.Result {
-	return refuse(pb.Code_CODE_REFUSED, "%s is in the directory %s: it has neither a disk nor a coordinator", v.Name, v.Directory)
+	return refuse(pb.Code_CODE_REFUSED, catalog.VolumeIsDirectory.With(v.Name, v.Directory))
 }
 
 // directoryAdd adds a volume that is a shared directory.
 func (d *Database) directoryAdd(c *pb.Command, k *pb.VolumeAdd) *pb.Result {
 	if k.DirectoryId == "" || k.Directory[0] != '/' || k.Disk != "" {
-		return refuse(pb.Code_CODE_INVALID, "the directory %q must be an absolute path with an id, and without a disk", k.Directory)
+		return refuse(pb.Code_CODE_INVALID, catalog.VolumeDirectoryInvalid.With(k.Directory))
 	}
 	for _, v := range d.s.Volumes {
 		if v.Directory == k.Directory {
-			return refuse(pb.Code_CODE_REFUSED, "%s is already the volume %s", k.Directory, v.Name)
+			return refuse(pb.Code_CODE_REFUSED, catalog.DirectoryIsVolume.With(k.Directory, v.Name))
 		}
 	}
 	name, res := d.volumeName(k.Name)
@@ -30,7 +31,7 @@ func (d *Database) directoryAdd(c *pb.Command, k *pb.VolumeAdd) *pb.Result {
 	d.s.Volumes[name] = &pb.Volume{
 		Name: name, Directory: k.Directory, DirectoryId: k.DirectoryId, Path: "/ClusterStorage/" + name, Epoch: 1, ReadyEpoch: 1,
 	}
-	d.event(c, Info, "volume-added", name, "%s is in the directory %s", name, k.Directory)
+	d.event(c, name, catalog.VolumeAddedDirectory.With(name, k.Directory))
 	return &pb.Result{Message: name}
 }
 

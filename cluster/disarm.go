@@ -7,6 +7,9 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // A disarmed cluster does nothing without a request: it does not declare nodes dead, fence them, or take
@@ -31,19 +34,18 @@ func disarmed(s *pb.State) *pb.Disarmed { return s.GetCluster().GetDisarmed() }
 func (d *Database) disarm(c *pb.Command, k *pb.Disarm) *pb.Result {
 	length := time.Duration(k.ForMs) * time.Millisecond
 	if k.ForMs <= 0 || k.ForMs > DisarmedAtMost.Milliseconds() {
-		return refuse(pb.Code_CODE_INVALID, "the cluster can be disarmed for up to %v, not for %v", DisarmedAtMost, length)
+		return refuse(pb.Code_CODE_INVALID, catalog.DisarmTooLong.With(DisarmedAtMost, length))
 	}
 	d.s.Cluster.Disarms++
 	d.s.Cluster.Disarmed = &pb.Disarmed{Id: d.s.Cluster.Disarms, LeftMs: k.ForMs, SinceMs: max(c.AtMs, 1), Why: k.Why}
-	d.event(c, Warning, "cluster-disarmed", d.s.Cluster.Name,
-		"the cluster is disarmed for %v%s. It does not move, start, take over or fence anything automatically", length, withReason(k.Why))
+	d.event(c, d.s.Cluster.Name, catalog.ClusterDisarmed.With(length, withReason(message.Plain(k.Why))))
 	return ok()
 }
 
 func (d *Database) disarmLeft(k *pb.DisarmLeft) *pb.Result {
 	x := disarmed(d.s)
 	if x == nil || x.Id != k.Id {
-		return refuse(pb.Code_CODE_STALE, "the cluster is no longer disarmed")
+		return refuse(pb.Code_CODE_STALE, catalog.NoLongerDisarmed.With())
 	}
 	x.LeftMs = min(x.LeftMs, max(k.LeftMs, 0))
 	return ok()
@@ -53,9 +55,9 @@ func (d *Database) arm(c *pb.Command, k *pb.Arm) *pb.Result {
 	x := disarmed(d.s)
 	switch {
 	case x == nil && k.Id == 0:
-		return refuse(pb.Code_CODE_REFUSED, "the cluster is not disarmed")
+		return refuse(pb.Code_CODE_REFUSED, catalog.NotDisarmed.With())
 	case x == nil, k.Id != 0 && x.Id != k.Id:
-		return refuse(pb.Code_CODE_STALE, "the cluster is no longer disarmed")
+		return refuse(pb.Code_CODE_STALE, catalog.NoLongerDisarmed.With())
 	}
 	d.s.Cluster.Disarmed = nil
 	var silent []string
@@ -65,15 +67,15 @@ func (d *Database) arm(c *pb.Command, k *pb.Arm) *pb.Result {
 			n.Held = ""
 		}
 	}
-	how := "because the time limit expired"
+	how := catalog.BecauseTimeExpired.With()
 	if k.Id == 0 {
-		how = "by an administrator"
+		how = catalog.ByAnAdministrator.With()
 	}
 	level := Info
 	if len(silent) > 0 {
 		level = Warning
 	}
-	d.event(c, level, "cluster-armed", d.s.Cluster.Name, "the cluster was armed again %s%s", how, withNames("it will now act on: ", silent))
+	d.eventAt(c, level, d.s.Cluster.Name, catalog.ClusterArmed.With(how, withNames(catalog.ListWillActOn.With(), silent)))
 	return ok()
 }
 
@@ -82,11 +84,11 @@ func (d *Database) nodeHeld(c *pb.Command, k *pb.NodeHeld) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
 	case n == nil || n.Epoch != k.Epoch || n.State != pb.NodeState_NODE_STATE_UP || disarmed(d.s) == nil:
-		return refuse(pb.Code_CODE_STALE, "node %d is not up at epoch %d, or the cluster is not disarmed", k.Node, k.Epoch)
+		return refuse(pb.Code_CODE_STALE, catalog.NodeNotHeld.With(k.Node, k.Epoch))
 	case n.Held == "" && k.Reason != "":
-		d.event(c, Warning, "node-held", n.Name, "%s would be declared dead if the cluster were not disarmed: %s", n.Name, k.Reason)
+		d.event(c, n.Name, catalog.NodeHeld.With(n.Name, k.CodedReason.Text(k.Reason)))
 	case n.Held != "" && k.Reason == "":
-		d.event(c, Info, "node-held", n.Name, "%s is healthy again", n.Name)
+		d.event(c, n.Name, catalog.NodeHeldHealthy.With(n.Name))
 	}
 	n.Held = k.Reason
 	return ok()
@@ -98,15 +100,20 @@ func (d *Database) allowStart(g *pb.Group) { g.Asked = disarmed(d.s).GetId() }
 
 // StartHeld returns why a VM cannot start on its owner now, or an empty string.
 func StartHeld(s *pb.State, g *pb.Group) string {
+	return CodedStartHeld(s, g).String()
+}
+
+// CodedStartHeld is StartHeld for texts with codes.
+func CodedStartHeld(s *pb.State, g *pb.Group) message.Text {
 	switch n := s.Nodes[g.Owner]; {
 	case g.Type == TypeCluster:
-		return ""
-	case shutdownHolds(s, g) != "":
+		return message.Text{}
+	case !shutdownHolds(s, g).IsZero():
 		return shutdownHolds(s, g)
 	case drained(n):
-		return n.Name + " is drained"
+		return catalog.NodeIsDrained.With(n.Name)
 	case disarmed(s) != nil && g.Asked != disarmed(s).Id:
-		return "the cluster is disarmed"
+		return catalog.BecauseDisarmed.With()
 	}
 	if claim, held := blockingClaim(s, g.Name, opStart); held {
 		return claim.describe()
@@ -142,16 +149,19 @@ func (c *Controller) disarmed(in Input) (held bool, out []*pb.Command) {
 // withhold replaces the decision to declare a node dead with a NodeHeld record while the cluster is disarmed.
 func withhold(n *pb.Node, decided []*pb.Command) []*pb.Command {
 	out := decided[:0]
-	reason := ""
+	reason := message.Text{}
 	for _, cmd := range decided {
 		if down := cmd.GetNodeDown(); down != nil {
-			reason = down.Reason
+			reason = down.CodedReason.Text(down.Reason)
 			continue
 		}
 		out = append(out, cmd)
 	}
-	if (reason == "") != (n.Held == "") {
-		out = append(out, &pb.Command{Kind: &pb.Command_NodeHeld{NodeHeld: &pb.NodeHeld{Node: n.Id, Epoch: n.Epoch, Reason: reason}}})
+	if reason.IsZero() != (n.Held == "") {
+		out = append(out, &pb.Command{Kind: &pb.Command_NodeHeld{NodeHeld: &pb.NodeHeld{
+			Node: n.Id, Epoch: n.Epoch, Reason: reason.String(),
+			CodedReason: messagepb.Of(reason),
+		}}})
 	}
 	return out
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
 	"quorate/resources"
 )
 
@@ -61,7 +61,8 @@ func excludeWithoutDiskVolumes(g *pb.Group, set []resources.Candidate) {
 	for _, name := range g.DiskVolumes {
 		for i := range set {
 			if c := &set[i]; c.Unfit == "" && !slices.Contains(c.Volumes, name) {
-				c.Unfit = "it does not reach " + name
+				unfit := catalog.DoesNotReachVolume.With(name)
+				c.Unfit, c.CodedUnfit = unfit.String(), unfit
 			}
 		}
 	}
@@ -70,8 +71,7 @@ func excludeWithoutDiskVolumes(g *pb.Group, set []resources.Candidate) {
 // refuseClosed refuses an operation on a VM while one of its volumes is in maintenance.
 func (d *Database) refuseClosed(g *pb.Group) *pb.Result {
 	if name := ClosedVolume(d.s, g); name != "" {
-		return refuse(pb.Code_CODE_REFUSED, "%s is on %s, which is in maintenance: end that first with `clusterctl csv maintenance off %s`",
-			g.Name, name, shell.Quote(name))
+		return refuse(pb.Code_CODE_REFUSED, catalog.VMVolumeInMaintenance.With(g.Name, name))
 	}
 	return nil
 }
@@ -80,9 +80,9 @@ func (d *Database) refuseClosed(g *pb.Group) *pb.Result {
 func (d *Database) refuseDiskVolumes(names []string) *pb.Result {
 	for _, name := range names {
 		if v := d.s.Volumes[name]; v == nil {
-			return notFound("volume", name)
+			return notFound(catalog.NoSuchVolume.With(name))
 		} else if v.Removing {
-			return refuse(pb.Code_CODE_REFUSED, "%s is being removed", name)
+			return refuse(pb.Code_CODE_REFUSED, catalog.VolumeBeingRemoved.With(name))
 		}
 	}
 	return nil

@@ -2,12 +2,13 @@ package cluster
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -43,6 +44,8 @@ type Leave struct {
 	How  string
 	To   uint64 // the node that the group or volume would move to now; 0: none
 	Why  string // why the group or volume waits, cannot leave, or stays
+	// CodedWhy is Why with its code.
+	CodedWhy message.Text
 }
 
 // DrainPlan returns what a drain would do now with everything on a node, in order: VMs, then
@@ -82,7 +85,8 @@ func drainPlan(s *pb.State, h *Holdings, node uint64, groups []*pb.Group, wallMS
 	if g := s.Groups[ClusterGroup]; g != nil && g.Owner == node {
 		l := Leave{Name: g.Name, Kind: kindAddress, How: LeaveHands, To: addressElsewhere(s, g, node)}
 		if l.To == 0 {
-			l.How, l.Why = LeaveNot, "no other node can hold "+g.Address
+			why := catalog.NoOtherNodeForAddress.With(g.Address)
+			l.How, l.Why, l.CodedWhy = LeaveNot, why.String(), why
 		}
 		out = append(out, l)
 	}
@@ -127,13 +131,13 @@ func (p *planner) take(node uint64, n resources.Need) {
 
 // storageMoveHint names the task of a VM's storage move, which may hold up a drain for days. It has no progress, because a drain
 // commits each change of its reason.
-func storageMoveHint(s *pb.State, g *pb.Group) string {
+func storageMoveHint(s *pb.State, g *pb.Group) message.Text {
 	for _, t := range s.Tasks[g.Name].GetList() {
 		if t.Operation == opStorageMove {
-			return fmt.Sprintf(" (task %d, begun by %s; `clusterctl task cancel %d` cancels it)", t.Id, cmp.Or(t.By, "the cluster"), t.Id)
+			return catalog.StorageMoveHint.With(t.Id, cmp.Or(catalog.UserName.With(t.By), catalog.TheCluster.With()))
 		}
 	}
-	return ""
+	return message.Text{}
 }
 
 // leave returns how a VM leaves its owner.
@@ -143,43 +147,57 @@ func (p *planner) leave(g *pb.Group) Leave {
 	current := g.Status.GetEpoch() == g.Epoch && g.Status.GetNode() == g.Owner
 	switch owner := p.s.Nodes[g.Owner]; {
 	case shuttingDown(p.s) && mayHaveProcess(g):
-		l.How, l.Why = LeaveWaits, inShutdown
+		why := catalog.BecauseShutDown.With()
+		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
 	case shuttingDown(p.s):
-		l.How, l.Why = LeaveStays, inShutdown
+		why := catalog.BecauseShutDown.With()
+		l.How, l.Why, l.CodedWhy = LeaveStays, why.String(), why
 	case owner.GetState() != pb.NodeState_NODE_STATE_UP && !isStopped(g):
-		l.How, l.Why = LeaveWaits, nodeNamed(p.s, g.Owner)+" is down: another node takes over"
+		why := catalog.OwnerDownTakenOver.With(nodeNamed(p.s, g.Owner))
+		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
 	case g.Migration != nil:
-		l.How, l.To, l.Why = LeaveWaits, g.Migration.To, "it is being moved"
+		why := catalog.BeingMoved.With()
+		l.How, l.To, l.Why, l.CodedWhy = LeaveWaits, g.Migration.To, why.String(), why
 	case g.Saving != nil || g.Saved.GetTo() != 0:
-		l.How, l.Why = LeaveWaits, "it is being saved"
+		why := catalog.BeingSaved.With()
+		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
 	case g.Control != nil && !g.Control.Paused:
-		l.How, l.Why = LeaveWaits, "it is "+controlState(g.Control)
+		why := catalog.ControlInProgress.With(controlState(g.Control))
+		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
 	case activeStorageMove(g) != nil:
-		l.How, l.Why = LeaveWaits, "its files move to another volume"+storageMoveHint(p.s, g)
+		why := catalog.FilesBeingMoved.With(storageMoveHint(p.s, g))
+		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
 	case g.Checkpoints.GetRequest() != nil, isStopped(g) && checkpointsBusy(g):
-		l.How, l.Why = LeaveWaits, "its checkpoints are being changed"
+		why := catalog.CheckpointsBeingChanged.With()
+		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
 	case isStopped(g):
 		l.How, l.To, l.Why = p.place(g, LeaveOff)
 		if l.How == LeaveNot {
 			l.How = LeaveStays
 		}
 	case g.Desire != pb.Desire_DESIRE_STARTED:
-		l.How, l.Why = LeaveWaits, "it is being stopped"
+		why := catalog.BeingStopped.With()
+		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
 	case g.Saved != nil && !drained(owner):
-		l.How, l.Why = LeaveWaits, "it is continuing from its saved state"
+		why := catalog.ContinuingFromSavedState.With()
+		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
 	case current && (state == pb.GroupState_GROUP_STATE_OFFLINE || state == pb.GroupState_GROUP_STATE_FAILED):
 		l.How, l.To, l.Why = p.place(g, LeaveStart)
 	case current && state == pb.GroupState_GROUP_STATE_ONLINE && filling(g):
-		l.How, l.Why = LeaveWaits, stillCopied
+		why := catalog.DisksBeingCopied.With()
+		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
 	case current && state == pb.GroupState_GROUP_STATE_ONLINE:
 		l.How, l.To, l.Why = p.place(g, LeaveLive)
 		if first := p.with.waitsForMove(g, l.To); l.How == LeaveLive && first != "" {
-			l.How, l.Why = LeaveWaits, "it follows "+first
+			why := catalog.FollowsVM.With(first)
+			l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
 		}
 	case current && state == pb.GroupState_GROUP_STATE_PAUSED:
-		l.How, l.Why = LeaveNot, "it is paused"+withReason(g.Status.Detail)
+		why := catalog.PausedBecause.With(withReason(g.Status.CodedDetail.Text(g.Status.Detail)))
+		l.How, l.Why, l.CodedWhy = LeaveNot, why.String(), why
 	default:
-		l.How, l.Why = LeaveWaits, "it is "+GroupStateOf(state)
+		why := catalog.InState.With(GroupStateOf(state))
+		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
 	}
 	return l
 }
@@ -196,7 +214,8 @@ func (p *planner) place(g *pb.Group, how string) (as string, to uint64, why stri
 	}
 	for i := range set {
 		if set[i].Unfit == "" {
-			set[i].Unfit = p.unfit(g, set[i].ID, how)
+			unfitText := p.unfit(g, set[i].ID, how)
+			set[i].Unfit, set[i].CodedUnfit = unfitText.String(), unfitText
 		}
 	}
 	best := resources.Place(need, set)
@@ -216,37 +235,37 @@ func (p *planner) place(g *pb.Group, how string) (as string, to uint64, why stri
 
 // unfit returns why a node cannot have a VM that leaves its owner in this way, or an empty
 // string.
-func (p *planner) unfit(g *pb.Group, node uint64, how string) string {
+func (p *planner) unfit(g *pb.Group, node uint64, how string) message.Text {
 	n := p.s.Nodes[node]
 	if node == g.Owner && how != leaveAgain {
-		return "the VM is leaving it"
+		return catalog.VMIsLeavingVolume.With()
 	}
 	if volume := unmountedVolume(p.s, g, node); volume != "" {
-		return "it does not reach " + volume
+		return catalog.DoesNotReachVolume.With(volume)
 	}
-	if why := roleLacks(p.s, g, node); why != "" {
+	if why := roleLacks(p.s, g, node); !why.IsZero() {
 		return why
 	}
-	if why := notPossible(g, node); why != "" {
+	if why := notPossible(g, node); !why.IsZero() {
 		return why
 	}
 	if how != LeaveOff {
-		if why := p.with.bars(g, node); why != "" {
+		if why := p.with.bars(g, node); !why.IsZero() {
 			return why
 		}
 	}
 	if how == LeaveLive {
-		if why := acceleratorsDiffer(p.s, g, n); why != "" {
+		if why := acceleratorsDiffer(p.s, g, n); !why.IsZero() {
 			return why
 		}
 		if lacks := cannotRun(g, n, FormatOf(p.s)); lacks != "" {
-			return fmt.Sprintf("it runs with the CPU model %s, and %s", g.Status.CpuModel, lacks)
+			return catalog.CPUModelLacking.With(g.Status.CpuModel, lacks)
 		}
 	}
 	if how != LeaveOff {
-		return DevicesLacking(p.s, g, n)
+		return message.Plain(DevicesLacking(p.s, g, n))
 	}
-	return ""
+	return message.Text{}
 }
 
 // mounted reports whether a node has all volumes of a group mounted.
@@ -258,12 +277,15 @@ func leaveVolume(s *pb.State, v *pb.Volume, have map[uint64]int) Leave {
 	l := Leave{Name: v.Name, Kind: kindVolume, How: LeaveHands}
 	switch {
 	case v.MoveTo != 0:
-		l.How, l.To, l.Why = LeaveWaits, v.MoveTo, "its coordinator is being moved"
+		why := catalog.CoordinatorBeingMoved.With()
+		l.How, l.To, l.Why, l.CodedWhy = LeaveWaits, v.MoveTo, why.String(), why
 	case wantsClosed(v):
-		l.How, l.Why = LeaveWaits, "it is being closed"
+		why := catalog.BeingClosed.With()
+		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
 	default:
 		if l.To = nextCoordinator(s, v, have, 0, v.Coordinator); l.To == 0 {
-			l.How, l.Why = LeaveNot, "no other node reaches it"
+			why := catalog.NoOtherNodeReachesIt.With()
+			l.How, l.Why, l.CodedWhy = LeaveNot, why.String(), why
 		}
 	}
 	return l
@@ -273,7 +295,7 @@ func leaveVolume(s *pb.State, v *pb.Volume, have map[uint64]int) Leave {
 // quarantined node is the last choice.
 func addressElsewhere(s *pb.State, g *pb.Group, but uint64) (last uint64) {
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
-		if id == but || !accepting(s.Nodes[id]) || addressUnreachable(s, g, id) != "" {
+		if id == but || !accepting(s.Nodes[id]) || !addressUnreachable(s, g, id).IsZero() {
 			continue
 		}
 		if !quarantined(s.Nodes[id]) {

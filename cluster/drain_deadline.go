@@ -6,6 +6,8 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 )
 
 // A drain before a server's shutdown has a deadline, after which the VMs that are left are killed. The drain migrates for as long as
@@ -108,16 +110,22 @@ type hurry struct {
 // hold saves or stops a group until the node is resumed. A migration is cancelled first, and the next call continues: the leader
 // waits for setbackPause before it begins another.
 func (h *hurry) hold(g *pb.Group, how pb.DrainForce) {
-	reason := "the drain of " + h.node.Name + " is running out of time"
+	reason := catalog.DrainOutOfTime.With(h.node.Name)
 	if g.Migration != nil {
 		if !g.Migration.Cancel {
-			h.add(&pb.Command{Kind: &pb.Command_MigrationCancel{MigrationCancel: &pb.MigrationCancel{Group: g.Name, Reason: reason}}})
+			h.add(&pb.Command{Kind: &pb.Command_MigrationCancel{MigrationCancel: &pb.MigrationCancel{
+				Group: g.Name, Reason: reason.String(),
+				CodedReason: messagepb.Of(reason),
+			}}})
 		}
 		return
 	}
 	h.setForce(how)
 	if g.Saving != nil {
-		h.add(&pb.Command{Kind: &pb.Command_GroupSaveEnd{GroupSaveEnd: &pb.GroupSaveEnd{Name: g.Name, Id: g.Saving.Id, Reason: reason}}})
+		h.add(&pb.Command{Kind: &pb.Command_GroupSaveEnd{GroupSaveEnd: &pb.GroupSaveEnd{
+			Name: g.Name, Id: g.Saving.Id, Reason: reason.String(),
+			CodedReason: messagepb.Of(reason),
+		}}})
 	}
 	h.add(&pb.Command{Kind: &pb.Command_DrainHold{DrainHold: &pb.DrainHold{Node: h.node.Id, Group: g.Name, Epoch: g.Epoch}}})
 }

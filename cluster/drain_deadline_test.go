@@ -6,6 +6,7 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 )
 
 // slowDrain is a drain of the second node of a town whose migrations never finish.
@@ -60,9 +61,9 @@ func (w *slowDrain) workOn(g *pb.Group, left time.Duration) {
 	switch {
 	case g.Type != TypeVM || g.Owner != 2:
 	case g.Migration.GetCancel():
-		w.must(endMove(g, "it was cancelled").(Report).Command)
+		w.must(endMove(g, message.Plain("it was cancelled")).(Report).Command)
 	case g.Saving != nil && w.saveRate == 0:
-		w.must(endSave(g, "the volume is full").(Report).Command)
+		w.must(endSave(g, message.Plain("the volume is full")).(Report).Command)
 	case g.Saving != nil:
 		if w.written[g.Name] += w.saveRate; w.written[g.Name] >= g.MemoryMib {
 			saved := &pb.GroupSaved{Name: g.Name, Id: g.Saving.Id, Epoch: g.Epoch, NodeEpoch: w.State().Nodes[2].Epoch, Size: 9}

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/resources"
 )
 
@@ -78,7 +80,8 @@ func (p *planner) failbackCommand(in Input, g *pb.Group, n *pb.Node) (cmd *pb.Co
 	}
 	set := slices.DeleteFunc(slices.Clone(p.nodes), func(c resources.Candidate) bool { return c.ID != n.Id })
 	if set[0].Unfit == "" {
-		set[0].Unfit = p.unfit(g, n.Id, how)
+		unfitText := p.unfit(g, n.Id, how)
+		set[0].Unfit, set[0].CodedUnfit = unfitText.String(), unfitText
 	}
 	need := needOf(g)
 	if how == LeaveOff {
@@ -95,9 +98,10 @@ func (p *planner) failbackCommand(in Input, g *pb.Group, n *pb.Node) (cmd *pb.Co
 	p.take(n.Id, need)
 	p.with.now[g.Name] = n.Id
 	if how == LeaveOff {
+		reason := catalog.HadItBeforeDrain.With(n.Name)
 		return &pb.Command{
 			Kind: &pb.Command_GroupAssign{
-				GroupAssign: &pb.GroupAssign{Name: g.Name, Epoch: g.Epoch, To: n.Id, Reason: n.Name + " had it before its drain"},
+				GroupAssign: &pb.GroupAssign{Name: g.Name, Epoch: g.Epoch, To: n.Id, Reason: reason.String(), CodedReason: messagepb.Of(reason)},
 			},
 		}, ""
 	}
@@ -115,9 +119,10 @@ func volumesBack(s *pb.State, n *pb.Node, over bool) (out []*pb.Command, stay []
 			stay = append(stay, name)
 		case v.MoveTo == 0 && !quarantined(n) && v.ReadyEpoch == v.Epoch && v.Status[n.Id].GetState() == "direct":
 			more = true
+			reason := catalog.HadItBeforeDrain.With(n.Name)
 			out = append(out, &pb.Command{
 				Kind: &pb.Command_VolumeMove{
-					VolumeMove: &pb.VolumeMove{Name: name, To: n.Id, Epoch: v.Epoch, Reason: n.Name + " had it before its drain"},
+					VolumeMove: &pb.VolumeMove{Name: name, To: n.Id, Epoch: v.Epoch, Reason: reason.String(), CodedReason: messagepb.Of(reason)},
 				},
 			})
 		default:

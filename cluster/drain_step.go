@@ -1,12 +1,13 @@
 package cluster
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/resources"
 )
 
@@ -120,7 +121,7 @@ func (c *Controller) drainNode(in Input, n *pb.Node) []*pb.Command {
 		at.from += maxLooked
 	}
 	var out []*pb.Command
-	var waits []string
+	var waits []message.Text
 	moving := 0
 	for _, g := range in.Holdings.of(n.Id).groups {
 		if g.Migration.GetFrom() == n.Id {
@@ -141,8 +142,8 @@ func (c *Controller) drainNode(in Input, n *pb.Node) []*pb.Command {
 			continue
 		}
 		cmd, why := c.leave(in, n, l, &moving)
-		if why != "" && !drained(n) {
-			waits = append(waits, l.Name+": "+why)
+		if !why.IsZero() && !drained(n) {
+			waits = append(waits, catalog.VolumeWithCause.With(l.Name, why))
 		}
 		if cmd != nil && len(out) < maxAssigned {
 			out = append(out, cmd)
@@ -180,25 +181,26 @@ func restartHeld(in Input, n *pb.Node) []*pb.Command {
 }
 
 // leave returns the command that moves a group or volume off a node, or the reason why it cannot move now.
-func (c *Controller) leave(in Input, n *pb.Node, l Leave, moving *int) (cmd *pb.Command, why string) {
+func (c *Controller) leave(in Input, n *pb.Node, l Leave, moving *int) (cmd *pb.Command, why message.Text) {
 	g := in.State.Groups[l.Name]
 	set := n.Drain.Setbacks[l.Name]
 	switch {
 	case l.How == LeaveHands && l.Kind == kindVolume:
+		reason := catalog.NamedNodeBeingDrained.With(n.Name)
 		return &pb.Command{Kind: &pb.Command_VolumeMove{VolumeMove: &pb.VolumeMove{
-			Name: l.Name, To: l.To, Epoch: in.State.Volumes[l.Name].Epoch, Reason: n.Name + " is being drained",
-		}}}, ""
+			Name: l.Name, To: l.To, Epoch: in.State.Volumes[l.Name].Epoch, Reason: reason.String(), CodedReason: messagepb.Of(reason),
+		}}}, message.Text{}
 	case l.How == LeaveOff, l.How == LeaveStart:
+		reason := catalog.NamedNodeBeingDrained.With(n.Name)
 		return &pb.Command{
 			Kind: &pb.Command_GroupAssign{
-				GroupAssign: &pb.GroupAssign{Name: l.Name, Epoch: g.Epoch, To: l.To, Reason: n.Name + " is being drained"},
+				GroupAssign: &pb.GroupAssign{Name: l.Name, Epoch: g.Epoch, To: l.To, Reason: reason.String(), CodedReason: messagepb.Of(reason)},
 			},
-		}, ""
+		}, message.Text{}
 	case l.How == LeaveLive && set.GetTimes() < maxSetbacks || l.How == LeaveLive && n.Drain.Force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED:
 		delete(c.drains.stuck, l.Name)
 		if set != nil {
-			why = fmt.Sprintf("its migration to %s failed %s, and will be retried: %s",
-				nodeNamed(in.State, set.To), resources.Often(int(set.Times)), set.Why)
+			why = catalog.MigrationWillBeRetried.With(nodeNamed(in.State, set.To), resources.CodedOften(int(set.Times)), set.CodedWhy.Text(set.Why))
 		}
 		if c.pauses(in, l.Name, set) || *moving >= MovesOut(in.State) {
 			return nil, why
@@ -206,22 +208,22 @@ func (c *Controller) leave(in Input, n *pb.Node, l Leave, moving *int) (cmd *pb.
 		*moving++
 		return startMove(l.Name, l.To), why
 	case l.How == LeaveLive:
-		return c.force(in, n, g, set.Why)
+		return c.force(in, n, g, set.CodedWhy.Text(set.Why))
 	case l.How == LeaveNot && l.Kind == kindVolume && LostToAll(in.State, in.State.Volumes[l.Name]):
-		return nil, "" // the group stays, and does not block the drain
+		return nil, message.Text{} // the group stays, and does not block the drain
 	case l.How == LeaveNot && l.Kind == kindMachine:
-		return c.force(in, n, g, l.Why)
+		return c.force(in, n, g, l.CodedWhy.Or(l.Why))
 	case l.How == LeaveNot && n.Drain.Force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED:
-		return nil, l.Why
+		return nil, l.CodedWhy.Or(l.Why)
 	case l.How == LeaveWaits:
 		since, known := c.drains.waiting[l.Name+l.Why]
 		if !known {
 			c.drains.waiting[l.Name+l.Why] = in.Now
 		} else if in.Now.Sub(since) >= waitReportDelay {
-			return nil, l.Why
+			return nil, l.CodedWhy.Or(l.Why)
 		}
 	}
-	return nil, ""
+	return nil, message.Text{}
 }
 
 // startMove begins a migration for a drain.
@@ -244,7 +246,7 @@ func (c *Controller) pauses(in Input, name string, set *pb.Setback) bool {
 }
 
 // force stops or saves a VM that cannot leave, if the drain allows it.
-func (c *Controller) force(in Input, n *pb.Node, g *pb.Group, why string) (*pb.Command, string) {
+func (c *Controller) force(in Input, n *pb.Node, g *pb.Group, why message.Text) (*pb.Command, message.Text) {
 	since, known := c.drains.stuck[g.Name]
 	if !known {
 		since = in.Now
@@ -255,7 +257,7 @@ func (c *Controller) force(in Input, n *pb.Node, g *pb.Group, why string) (*pb.C
 	case n.Drain.Force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED, drained(n):
 		return nil, why
 	case drainSaves(n, g) && d.refuseSave(g) != nil:
-		return nil, fmt.Sprintf("%s; it cannot be saved in this state (--force stop would stop it)", why)
+		return nil, catalog.CannotBeSavedInState.With(why)
 	case in.Now.Sub(since) < forceAfter, c.pauses(in, g.Name, n.Drain.Setbacks[g.Name]):
 		return nil, why
 	}
@@ -263,24 +265,27 @@ func (c *Controller) force(in Input, n *pb.Node, g *pb.Group, why string) (*pb.C
 }
 
 // reportDrainWaits reports what a drain waits for, if that has changed.
-func (c *Controller) reportDrainWaits(in Input, n *pb.Node, waits []string) []*pb.Command {
+func (c *Controller) reportDrainWaits(in Input, n *pb.Node, waits []message.Text) []*pb.Command {
 	why := summary(waits)
-	first := why == "" || n.Drain.Waits == ""
-	if drained(n) || why == n.Drain.Waits || !first && in.Now.Sub(c.drains.said[n.Id]) < waitReportInterval {
+	first := why.IsZero() || n.Drain.Waits == ""
+	if drained(n) || why.String() == n.Drain.Waits || !first && in.Now.Sub(c.drains.said[n.Id]) < waitReportInterval {
 		return nil
 	}
 	c.drains.said[n.Id] = in.Now
-	return []*pb.Command{{Kind: &pb.Command_DrainWaits{DrainWaits: &pb.DrainWaits{Node: n.Id, Why: why}}}}
+	return []*pb.Command{{Kind: &pb.Command_DrainWaits{DrainWaits: &pb.DrainWaits{
+		Node: n.Id, Why: why.String(),
+		CodedWhy: messagepb.Of(why),
+	}}}}
 }
 
 // maxWaitReasons limits the number of reasons that a drain reports.
 const maxWaitReasons = 4
 
-func summary(waits []string) string {
+func summary(waits []message.Text) message.Text {
 	if len(waits) > maxWaitReasons {
-		return fmt.Sprintf("%s; and %d others", strings.Join(waits[:maxWaitReasons], "; "), len(waits)-maxWaitReasons)
+		return catalog.AndOthers.With(message.Join(waits[:maxWaitReasons], "; "), len(waits)-maxWaitReasons)
 	}
-	return strings.Join(waits, "; ")
+	return message.Join(waits, "; ")
 }
 
 func nodeNamed(s *pb.State, id uint64) string { return (&Database{s: s}).nodeName(id) }

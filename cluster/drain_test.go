@@ -130,7 +130,7 @@ func (w *town) work() {
 	for _, name := range sortedKeys(s.Groups) {
 		g := s.Groups[name]
 		switch st := g.Status.GetState(); {
-		case g.Type == TypeCluster && addressUnfit(s, g, g.Owner) == beingDrained:
+		case g.Type == TypeCluster && addressUnfit(s, g, g.Owner).String() == beingDrained:
 			w.report(g, pb.GroupState_GROUP_STATE_OFFLINE)
 		case g.Type == TypeCluster:
 			w.report(g, pb.GroupState_GROUP_STATE_ONLINE)

@@ -105,7 +105,8 @@ func (p *planner) tryReserve(g *pb.Group, node uint64) bool {
 		return false
 	}
 	if set[0].Unfit == "" {
-		set[0].Unfit = p.unfit(g, node, LeaveLive)
+		unfitText := p.unfit(g, node, LeaveLive)
+		set[0].Unfit, set[0].CodedUnfit = unfitText.String(), unfitText
 	}
 	p.with.addFollowers(p.with.relations(g.Name), g, &set[0])
 	to := resources.Place(needOf(g), set)

@@ -20,7 +20,8 @@ func (d *Database) recordLoss(c *pb.Command, n *pb.Node, k *pb.NodeDown) {
 	}
 	d.s.NextFailover++
 	d.s.Failovers = append(d.s.Failovers, &pb.FailoverRecord{
-		Id: d.s.NextFailover, Node: n.Id, Name: n.Name, Epoch: n.Epoch, Reason: k.Reason, SilentMs: k.SilentMs, LedMs: k.LedMs, Found: stamp(c),
+		Id: d.s.NextFailover, Node: n.Id, Name: n.Name, Epoch: n.Epoch, Reason: k.Reason, CodedReason: k.CodedReason, SilentMs: k.SilentMs,
+		LedMs: k.LedMs, Found: stamp(c),
 		Profile: d.s.Cluster.GetSensitivity(),
 	})
 	d.s.Failovers = d.s.Failovers[max(len(d.s.Failovers)-maxRecords, 0):]

@@ -1,12 +1,12 @@
 package cluster
 
 import (
-	"fmt"
 	"hash/fnv"
 	"slices"
-	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
 )
 
@@ -47,31 +47,36 @@ func DoesNotAnswer(f *pb.Fence) bool {
 	return provesStopped(f) || proves(f, pb.ProofKind_PROOF_KIND_LEASE_OVER, "")
 }
 
-func describeProofs(f *pb.Fence) string {
-	var parts []string
+func describeProofs(f *pb.Fence) message.Text {
+	var parts []message.Text
 	for _, p := range f.Proofs {
-		text := DescribeProof(p.Kind, p.Disk)
+		text := CodedDescribeProof(p.Kind, p.Disk)
 		if p.Kind != pb.ProofKind_PROOF_KIND_SAID_STOPPED {
-			text += fmt.Sprintf(" after %d ms", max(p.AtMs-f.SinceMs, 0))
+			text = message.Concat(text, catalog.AfterMilliseconds.With(max(p.AtMs-f.SinceMs, 0)))
 		}
 		parts = append(parts, text)
 	}
-	return strings.Join(parts, ", ")
+	return message.Join(parts, ", ")
 }
 
 // DescribeProof returns a proof in words. disk is the disk from which the key was removed.
 func DescribeProof(kind pb.ProofKind, disk string) string {
+	return CodedDescribeProof(kind, disk).String()
+}
+
+// CodedDescribeProof is DescribeProof for texts with codes.
+func CodedDescribeProof(kind pb.ProofKind, disk string) message.Text {
 	switch kind {
 	case pb.ProofKind_PROOF_KIND_SAID_STOPPED:
-		return "it reported that it stopped"
+		return catalog.ProofStopped.With()
 	case pb.ProofKind_PROOF_KIND_KEYS_REMOVED:
-		return "its key was removed from " + disk
+		return catalog.ProofKeyRemoved.With(disk)
 	case pb.ProofKind_PROOF_KIND_LEASE_OVER:
-		return "its lease expired"
+		return catalog.ProofLeaseExpired.With()
 	case pb.ProofKind_PROOF_KIND_POWER_OFF:
-		return "its power is off"
+		return catalog.ProofPowerOff.With()
 	}
-	return "a proof of an unknown kind"
+	return catalog.ProofUnknown.With()
 }
 
 // Key returns the reservation key of a node at an epoch: cluster, node and epoch, never zero. tag

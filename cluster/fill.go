@@ -1,12 +1,12 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // A VM can run before its disks are copied from a restore point or imported. It writes to the layer above a deleted checkpoint, whose
@@ -62,8 +62,7 @@ func FillingFrom(s *pb.State, source *pb.FillSource) string {
 // CheckUnused returns an error if a VM still needs a restore point.
 func CheckUnused(s *pb.State, source *pb.FillSource) error {
 	if name := FillingFrom(s, source); name != "" {
-		return fmt.Errorf("the disks of %s are still being copied from there: wait for that (`clusterctl task list %s`), or delete the VM",
-			name, shell.Quote(name))
+		return catalog.SourceStillNeeded.Err(name)
 	}
 	return nil
 }
@@ -81,19 +80,19 @@ func ImportingFrom(s *pb.State, path string) string {
 }
 
 // fillDetail follows "the copy of the disks of web".
-func fillDetail(from *pb.FillSource) string {
+func fillDetail(from *pb.FillSource) message.Text {
 	if from.GetImport() != nil {
-		return "from the imported files"
+		return catalog.FromImportedFiles.With()
 	}
-	return "from the restore point " + from.GetPoint()
+	return catalog.FromRestorePoint.With(from.GetPoint())
 }
 
 // fillTrouble returns why the disks of a VM cannot be read completely now, or an empty string.
-func fillTrouble(g *pb.Group) string {
-	if fault := g.GetCheckpoints().GetFillProgress().GetFault(); fault != "" {
-		return "its disks are not copied yet: " + fault
+func fillTrouble(g *pb.Group) message.Text {
+	if fault := g.GetCheckpoints().GetFillProgress().GetCodedFault().Text(g.GetCheckpoints().GetFillProgress().GetFault()); !fault.IsZero() {
+		return catalog.DisksNotCopiedYet.With(fault)
 	}
-	return ""
+	return message.Text{}
 }
 
 func (d *Database) fillReport(c *pb.Command, k *pb.FillReport) *pb.Result {
@@ -102,16 +101,16 @@ func (d *Database) fillReport(c *pb.Command, k *pb.FillReport) *pb.Result {
 	case res != nil:
 		return res
 	case g.Epoch != k.Epoch:
-		return stale("group "+g.Name, g.Epoch, k.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	case !filling(g) || g.Checkpoints.Fill.Id != k.Fill || k.Progress == nil:
-		return refuse(pb.Code_CODE_STALE, "the disks of %s are no longer being copied", g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.CopyHasEnded.With(g.Name))
 	}
 	before := g.Checkpoints.FillProgress
 	if before.GetComplete() || k.Progress.Position < before.GetPosition() { // a late report
 		return ok()
 	}
 	if k.Progress.Fault != "" && before.GetFault() == "" {
-		d.event(c, Warning, "disk-copy-failed", g.Name, "the copy of the disks of %s waits: %s", g.Name, k.Progress.Fault)
+		d.event(c, g.Name, catalog.DiskCopyFailed.With(g.Name, k.Progress.CodedFault.Text(k.Progress.Fault)))
 	}
 	g.Checkpoints.FillProgress = k.Progress
 	for _, t := range d.s.Tasks[g.Name].GetList() {
@@ -126,12 +125,12 @@ func (d *Database) fillReport(c *pb.Command, k *pb.FillReport) *pb.Result {
 func (d *Database) filled(c *pb.Command, g *pb.Group, id uint64) *pb.Result {
 	cp := g.Checkpoints
 	if !filling(g) || cp.Fill.Id != id || !cp.FillProgress.GetComplete() {
-		return refuse(pb.Code_CODE_STALE, "the disks of %s are not copied", g.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.DisksNotCopied.With(g.Name))
 	}
 	if cp.Fill.Source.GetImport() != nil {
-		d.event(c, Info, "disk-copy-done", g.Name, "the disks of %s are copied: it no longer needs the imported files", g.Name)
+		d.event(c, g.Name, catalog.DiskCopyDoneImport.With(g.Name))
 	} else {
-		d.event(c, Info, "disk-copy-done", g.Name, "the disks of %s are copied: it no longer needs its restore point", g.Name)
+		d.event(c, g.Name, catalog.DiskCopyDoneRestore.With(g.Name))
 	}
 	cp.Fill, cp.FillProgress = nil, nil
 	return ok()

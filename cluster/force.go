@@ -1,13 +1,13 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/mutant"
 )
 
@@ -20,22 +20,21 @@ import (
 func (d *Database) Force(node uint64, atMs int64) {
 	c := &pb.Command{AtMs: atMs, By: node}
 	d.s.Cluster.Incarnation = nextIncarnation(d.s.Cluster.Incarnation, node, atMs)
-	d.event(c, Error, "quorum-forced", d.nodeName(node),
-		"quorum was forced on %s: a new incarnation of the cluster begins with its copy of the database", d.nodeName(node))
+	d.event(c, d.nodeName(node), catalog.QuorumForced.With(d.nodeName(node)))
 	d.s.Cluster.Disarmed = nil // forcing quorum implies that the cluster should act
 	d.s.Nodes[node].Drain = nil
 	for _, id := range slices.Sorted(maps.Keys(d.s.Nodes)) {
-		n, why := d.s.Nodes[id], "quorum was forced without it"
+		n, why := d.s.Nodes[id], catalog.ForcedWithoutIt.With()
 		if id == node {
-			why = "quorum was forced on it, and it starts over"
+			why = catalog.ForcedOnIt.With()
 		}
 		if n.State == pb.NodeState_NODE_STATE_UP {
-			d.nodeDown(c, &pb.NodeDown{Node: id, Epoch: n.Epoch, Fencer: node, Reason: why})
+			d.nodeDown(c, &pb.NodeDown{Node: id, Epoch: n.Epoch, Fencer: node, Reason: why.String(), CodedReason: d.coded(why)})
 			d.holdings = HoldingsOf(d.s) // the next call reads the index
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.s.Groups)) {
-		d.cancelStorageMove(c, d.s.Groups[name], "quorum was forced")
+		d.cancelStorageMove(c, d.s.Groups[name], catalog.QuorumWasForced.With())
 	}
 	for _, n := range d.s.Nodes {
 		n.LostMs, n.QuarantinedMs = nil, 0 // being marked down by forced quorum is not a node failure
@@ -83,7 +82,7 @@ func nextIncarnation(now, node uint64, atMs int64) uint64 {
 
 // ErrSuperseded says that a log is of an earlier incarnation of the cluster than the node has
 // promised to follow. The log must not be used any longer.
-var ErrSuperseded = errors.New("the log is of an earlier incarnation of the cluster: quorum was forced since")
+var ErrSuperseded = catalog.LogOfEarlierIncarnation.Err()
 
 // IncarnationOf returns the incarnation of a node. snapshot is the one that its log begins with,
 // empty if there is none, and promised the lowest incarnation that the node has promised to follow.

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +10,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/mutant"
 )
 
@@ -99,18 +101,18 @@ func collectNames(m protoreflect.MessageDescriptor, at uint32, names map[string]
 			if before, known := names[name]; !known || came < before {
 				names[name] = came
 			}
-		} else if f.Message() != nil && !f.IsMap() {
+		} else if f.Message() != nil && !f.IsMap() && !messagepb.IsCoded(f) {
 			collectNames(f.Message(), came, names)
 		}
 	}
 }
 
 // ErrTooOld says that a database has a format from before the first release.
-var ErrTooOld = errors.New("no release had this format: create the cluster again")
+var ErrTooOld = catalog.FormatNeverReleased.Err()
 
 // ErrTooNew means that a command or snapshot is from a later version than this build. Skipping it would make
 // the replica diverge, so the replica stops. The node's VMs keep running.
-var ErrTooNew = errors.New("upgrade this node")
+var ErrTooNew = catalog.UpgradeThisNode.Err()
 
 func tooNew(what string, a ...any) error {
 	return fmt.Errorf("%s, and this node's version %s supports format %d at most: %w", fmt.Sprintf(what, a...), Version, Format, ErrTooNew)
@@ -156,26 +158,24 @@ func Allowed(s *pb.State, c *pb.Command) error {
 // Has returns an error if the database has an older format than this one.
 func Has(s *pb.State, need uint32) error {
 	if need > FormatOf(s) {
-		return errors.New(tooEarly(s, need))
+		return tooEarly(s, need).Err()
 	}
 	return nil
 }
 
-func tooEarly(s *pb.State, need uint32) string {
-	return fmt.Sprintf("this needs format %d of the database, which has format %d: run `clusterctl cluster upgrade` when all nodes have a "+
-		"version that supports it (`clusterctl cluster show` names the others)", need, FormatOf(s))
+func tooEarly(s *pb.State, need uint32) message.Text {
+	return catalog.NeedsNewerFormat.With(need, FormatOf(s))
 }
 
 // clusterUpgrade changes the database to a newer format, if all nodes support it.
 func (d *Database) clusterUpgrade(c *pb.Command, k *pb.ClusterUpgrade) *pb.Result {
 	from := FormatOf(d.s)
 	if k.Format <= from {
-		return refuse(pb.Code_CODE_REFUSED, "the database already has format %d", from)
+		return refuse(pb.Code_CODE_REFUSED, catalog.FormatAlreadyReached.With(from))
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.s.Nodes)) {
 		if n := d.s.Nodes[id]; FormatOfNode(n) < k.Format && !mutant.On("format ahead of a node") {
-			return refuse(pb.Code_CODE_REFUSED, "node %s has version %s, which supports format %d of the database at most, not %d: "+
-				"upgrade it first, or evict it", n.Name, n.Facts.GetVersion(), FormatOfNode(n), k.Format)
+			return refuse(pb.Code_CODE_REFUSED, catalog.NodeTooOldForFormat.With(n.Name, n.Facts.GetVersion(), FormatOfNode(n), k.Format))
 		}
 	}
 	d.s.Cluster.Format = k.Format
@@ -185,8 +185,7 @@ func (d *Database) clusterUpgrade(c *pb.Command, k *pb.ClusterUpgrade) *pb.Resul
 	if from < LeaseFormat && k.Format >= LeaseFormat {
 		d.shortenLeases()
 	}
-	d.event(c, Info, "cluster-upgraded", d.s.Cluster.Name,
-		"the database now has format %d, it had %d: nodes that do not support it can no longer join", k.Format, from)
+	d.event(c, d.s.Cluster.Name, catalog.ClusterUpgraded.With(k.Format, from))
 	return ok()
 }
 
@@ -208,6 +207,9 @@ func messageFormat(m protoreflect.Message, keeps bool) (format uint32, err error
 		return 0, tooNew("it has the field %d of %s, which is of a later format", number, m.Descriptor().Name())
 	}
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		if messagepb.IsCoded(f) { // FitFormat removes it
+			return true
+		}
 		format = max(format, since[f.FullName()])
 		one := func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 			var need uint32

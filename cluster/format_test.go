@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message/messagepb"
 	"quorate/resources"
 	"quorate/resources/vm"
 )
@@ -27,6 +28,9 @@ var update = flag.Bool("update", false, "take what came with the newest format i
 func formats(m protoreflect.MessageDescriptor, at uint32, seen map[protoreflect.FullName]uint32) {
 	for i := range m.Fields().Len() {
 		f := m.Fields().Get(i)
+		if messagepb.IsCoded(f) { // FitFormat removes it
+			continue
+		}
 		came := max(at, since[f.FullName()])
 		if have, known := seen[f.FullName()]; !known || came < have { // a message may be in several commands
 			seen[f.FullName()] = came

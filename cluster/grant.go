@@ -2,11 +2,11 @@ package cluster
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -47,15 +47,20 @@ func grantsInclude(grants, others []*pb.Grant) bool {
 
 // GrantsText describes grants for a message.
 func GrantsText(grants []*pb.Grant) string {
-	var parts []string
+	return CodedGrantsText(grants).String()
+}
+
+// CodedGrantsText is GrantsText for texts with codes.
+func CodedGrantsText(grants []*pb.Grant) message.Text {
+	var parts []message.Text
 	for _, g := range grants {
-		part := UserRoleWord(g.Role)
+		part := catalog.Term.With(UserRoleWord(g.Role))
 		if g.Tag != "" {
-			part += fmt.Sprintf(" for the tag %q", g.Tag)
+			part = message.Concat(part, catalog.ForTheTag.With(g.Tag))
 		}
 		parts = append(parts, part)
 	}
-	return cmp.Or(strings.Join(parts, ", "), "none")
+	return cmp.Or(message.Join(parts, ", "), catalog.NoRole.With())
 }
 
 // CertificateGrants returns the roles of a certificate that belongs to no account.

@@ -1,12 +1,13 @@
 package cluster
 
 import (
-	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -26,11 +27,10 @@ func CheckGrowth(s *pb.State, name string, memoryMiB uint64, cpus uint32) error 
 	}
 	owner := slices.DeleteFunc(Candidates(s), func(c resources.Candidate) bool { return c.ID != g.Owner })
 	for i := range owner {
-		owner[i].Up, owner[i].Unfit = true, "" // the VM already runs there
+		owner[i].Up, owner[i].Unfit, owner[i].CodedUnfit = true, "", message.Text{} // the VM already runs there
 	}
 	if p := resources.Place(more, owner); p.Node == 0 && len(p.Rejected) > 0 {
-		return fmt.Errorf("%s cannot grow on %s: %s. Migrate it or another VM first, or make the change while it is off "+
-			"(`clusterctl placement show`)", name, p.Rejected[0].Node, p.Rejected[0].Why)
+		return catalog.CannotGrowOnNode.Err(name, p.Rejected[0].Node, p.Rejected[0].CodedWhy.Or(p.Rejected[0].Why))
 	}
 	if p := s.Cluster.GetPlacement(); !p.GetRefuse() || p.Reserve == 0 {
 		return nil
@@ -39,8 +39,7 @@ func CheckGrowth(s *pb.State, name string, memoryMiB uint64, cpus uint32) error 
 	g = grown.Groups[name]
 	g.MemoryMib, g.Cpus, g.Next = g.MemoryMib+more.MemoryMiB, g.Cpus+uint32(more.CPUs), nil
 	if short := Shortages(grown, HoldingsOf(grown), nil, 0); len(short) > 0 {
-		return fmt.Errorf("%s cannot grow, because it would use the reserve for the loss of %s: %s. See `clusterctl placement show`",
-			name, reserveWords(s), DescribeShortage(grown, short[0]))
+		return catalog.GrowthUsesReserve.Err(name, reserveWords(s), CodedDescribeShortage(grown, short[0]))
 	}
 	return nil
 }

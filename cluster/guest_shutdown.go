@@ -2,19 +2,22 @@ package cluster
 
 import (
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 )
 
 // GuestShutDown returns the report that the guest of a VM has shut down without having been asked
 // to. The VM stays off, or the cluster starts it again.
 func GuestShutDown(group string, node, epoch uint64, staysOff bool) *pb.Command {
-	detail := "its guest has shut down, and it starts again"
+	detail := catalog.GuestShutDownRestarts.With()
 	if staysOff {
-		detail = "its guest has shut down, and it stays off"
+		detail = catalog.GuestShutDownStaysOff.With()
 	}
 	return &pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{
 		Name: group, ShutDown: true, StaysOff: staysOff,
 		Status: &pb.GroupStatus{
-			State: pb.GroupState_GROUP_STATE_OFFLINE, Node: node, Epoch: epoch, Detail: detail, Ending: pb.Ending_ENDING_GUEST,
+			State: pb.GroupState_GROUP_STATE_OFFLINE, Node: node, Epoch: epoch, Detail: detail.String(), CodedDetail: messagepb.Of(detail),
+			Ending: pb.Ending_ENDING_GUEST,
 		},
 	}}}
 }

@@ -8,6 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // A node that is alive and renews its lease may still not respond to a volume's coordinator, because its
@@ -59,7 +61,7 @@ func sameHeldUp(a, b []*pb.HeldUp) bool {
 
 // blocksVolume returns a reason if a node blocks a volume. If a coordinator gets no answers from
 // most of several other nodes, the coordinator is the one that blocks it.
-func (c *Controller) blocksVolume(in Input, n *pb.Node) string {
+func (c *Controller) blocksVolume(in Input, n *pb.Node) message.Text {
 	var accused []string // volumes that some node blocks: few, if any
 	for name, v := range in.State.Volumes {
 		if len(v.Status[v.Coordinator].GetHeldUp()) > 0 {
@@ -91,15 +93,12 @@ func (c *Controller) blocksVolume(in Input, n *pb.Node) string {
 		limit := c.profile.HeldUp().Seconds()
 		switch blame := silent >= 2 && 2*silent > others; {
 		case n.Id == at.Id && holds(at):
-			return fmt.Sprintf("%s coordinates %s, and its own requests there have had no answer for %g s, though the LUN answers",
-				at.Name, name, limit)
+			return catalog.CoordinatorStuck.With(at.Name, name, fmt.Sprintf("%g", limit))
 		case blame && n.Id == at.Id:
-			return fmt.Sprintf("%s coordinates %s, and has heard nothing from %d of the %d other nodes for %g s, though they are up",
-				at.Name, name, silent, others, limit)
+			return catalog.CoordinatorIsolated.With(at.Name, name, silent, others, fmt.Sprintf("%g", limit))
 		case !blame && itself && v.Status[n.Id].GetState() != PathLost:
-			return fmt.Sprintf("%s blocks %s: it has not answered the coordinator %s for %g s, though it renews its lease and the LUN answers",
-				n.Name, name, at.Name, limit)
+			return catalog.NodeBlocksVolume.With(n.Name, name, at.Name, fmt.Sprintf("%g", limit))
 		}
 	}
-	return ""
+	return message.Text{}
 }

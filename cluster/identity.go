@@ -3,10 +3,10 @@ package cluster
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // A VM's settings are a file that anyone with access to the volume can copy or edit, and its saved memory has
@@ -27,16 +27,16 @@ func (d *Database) applyIdentity(c *pb.Command) *pb.Result {
 
 // sharedIdentity names the UUID or MAC address that two VM identities have in common, or returns an empty
 // string.
-func sharedIdentity(a, b *pb.MachineIdentity) string {
+func sharedIdentity(a, b *pb.MachineIdentity) message.Text {
 	if a.GetUuid() != "" && a.GetUuid() == b.GetUuid() {
-		return "the UUID " + a.Uuid
+		return catalog.TheUUID.With(a.Uuid)
 	}
 	for _, mac := range a.GetMacs() {
 		if slices.Contains(b.GetMacs(), mac) {
-			return "the MAC address " + mac
+			return catalog.TheMACAddress.With(mac)
 		}
 	}
-	return ""
+	return message.Text{}
 }
 
 // mayHaveProcess reports whether a VM has a process, or its owner is starting one.
@@ -47,8 +47,14 @@ func mayHaveProcess(g *pb.Group) bool {
 
 // IdentityUser returns a VM other than name that runs with a part of an identity, and that part.
 func IdentityUser(s *pb.State, name string, id *pb.MachineIdentity) (other, shared string) {
+	other, codedShared := CodedIdentityUser(s, name, id)
+	return other, codedShared.String()
+}
+
+// CodedIdentityUser is IdentityUser for texts with codes.
+func CodedIdentityUser(s *pb.State, name string, id *pb.MachineIdentity) (other string, shared message.Text) {
 	for _, g := range s.Groups {
-		if part := sharedIdentity(id, g.Identity); part != "" && g.Name != name && mayHaveProcess(g) && (other == "" || g.Name < other) {
+		if part := sharedIdentity(id, g.Identity); !part.IsZero() && g.Name != name && mayHaveProcess(g) && (other == "" || g.Name < other) {
 			other, shared = g.Name, part
 		}
 	}
@@ -59,9 +65,9 @@ func IdentityUser(s *pb.State, name string, id *pb.MachineIdentity) (other, shar
 func (d *Database) ownedMachine(name string, epoch uint64) (*pb.Group, *pb.Result) {
 	switch g := d.s.Groups[name]; {
 	case g == nil || g.Type != TypeVM:
-		return nil, notFound("machine", name)
+		return nil, notFound(catalog.VMUnknown.With(name))
 	case g.Epoch != epoch:
-		return nil, stale("group "+name, g.Epoch, epoch)
+		return nil, stale(catalog.NamedGroup.With(name), g.Epoch, epoch)
 	default:
 		return g, nil
 	}
@@ -72,12 +78,11 @@ func (d *Database) groupIdentify(k *pb.GroupIdentify) *pb.Result {
 	if res != nil {
 		return res
 	}
-	if other, shared := IdentityUser(d.s, g.Name, k.Identity); other != "" {
-		return refuse(pb.Code_CODE_REFUSED, "%s has %s, with which %s runs: stop one of them. If it is a copy, `clusterctl vm remove %[4]s` and "+
-			"`clusterctl vm add %[4]s --new-identity` give it a UUID and addresses of its own", g.Name, shared, other, shell.Quote(g.Name))
+	if other, shared := CodedIdentityUser(d.s, g.Name, k.Identity); other != "" {
+		return refuse(pb.Code_CODE_REFUSED, catalog.IdentityRunning.With(g.Name, shared, other))
 	}
 	for other := range maps.Values(d.s.Groups) {
-		if sharedIdentity(k.Identity, other.Identity) != "" {
+		if !sharedIdentity(k.Identity, other.Identity).IsZero() {
 			other.Identity = nil
 		}
 	}
@@ -100,11 +105,9 @@ func (d *Database) groupFiles(c *pb.Command, k *pb.GroupFiles) *pb.Result {
 		return res
 	case slices.Equal(g.LostFiles, k.Lost):
 	case len(k.Lost) > 0:
-		d.event(c, Error, "machine-files-lost", g.Name, "%s runs with files that were deleted, moved or replaced: %s. Do not stop it: "+
-			"a deleted disk exists only until then. Copy the data out of the guest, or see \"Deleted files\" in recovery.md",
-			g.Name, strings.Join(k.Lost, ", "))
+		d.event(c, g.Name, catalog.MachineFilesLost.With(g.Name, message.ListOf(k.Lost, ", ")))
 	case mayHaveProcess(g):
-		d.event(c, Info, "machine-files-found", g.Name, "all files with which %s runs exist again", g.Name)
+		d.event(c, g.Name, catalog.MachineFilesFound.With(g.Name))
 	}
 	g.LostFiles = k.Lost
 	return ok()

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // maxKnownDirectories allows two directories for each node, and as many again for evicted nodes.
@@ -15,7 +16,7 @@ func (d *Database) applyKnownDirectory(c *pb.Command) *pb.Result {
 	case k == nil:
 		return nil
 	case k.Node == "" || k.Path == "" || k.Id == "":
-		return refuse(pb.Code_CODE_INVALID, "the command describes no directory of a node")
+		return refuse(pb.Code_CODE_INVALID, catalog.DirectoryCommandEmpty.With())
 	}
 	all := slices.DeleteFunc(d.s.Directories, func(old *pb.KnownDirectory) bool { return old.Node == k.Node && old.Path == k.Path })
 	all = append(all, k)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // A storage move ends with the removal of the copy that the VM does not use. If that volume does not respond, the move ends anyway,
@@ -44,7 +45,7 @@ func firstUserOf(s *pb.State, v *pb.Volume) uint64 {
 func (d *Database) recordLeftover(c *pb.Command, g *pb.Group) {
 	volume := leftoverVolume(g.StorageMove)
 	d.s.Leftovers = append(d.s.Leftovers, &pb.Leftover{Volume: volume, Folder: g.Folder, Move: g.StorageMove.Id})
-	d.event(c, Info, "storage-move-left", g.Name, "files of %s are left on %s, and are removed when that volume answers", g.Name, volume)
+	d.event(c, g.Name, catalog.StorageMoveLeft.With(g.Name, volume))
 }
 
 func (d *Database) leftoverRemoved(k *pb.LeftoverRemoved) *pb.Result {
@@ -56,8 +57,7 @@ func (d *Database) leftoverRemoved(k *pb.LeftoverRemoved) *pb.Result {
 func (d *Database) abandonLeftovers(c *pb.Command, volume string) {
 	d.s.Leftovers = slices.DeleteFunc(d.s.Leftovers, func(left *pb.Leftover) bool {
 		if left.Volume == volume {
-			d.event(c, Warning, "storage-move-left", left.Folder, "files of %s are left on %s, which is no longer a volume of the cluster",
-				left.Folder, volume)
+			d.event(c, left.Folder, catalog.StorageMoveLeftVolumeRemoved.With(left.Folder, volume))
 		}
 		return left.Volume == volume
 	})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/mutant"
 )
 
@@ -113,8 +114,7 @@ func (d *Database) keyRemoved(c *pb.Command, k *pb.FenceProof) bool {
 		return false
 	}
 	v.LeftKeys = slices.DeleteFunc(v.LeftKeys, is)
-	d.event(c, Info, "key-removed", v.Name, "%s can no longer write to %s: the LUN is back, and the key of that node was removed from it",
-		d.nodeName(k.Node), v.Name)
+	d.event(c, v.Name, catalog.KeyRemoved.With(d.nodeName(k.Node), v.Name))
 	return true
 }
 

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
 )
 
@@ -15,7 +17,7 @@ import (
 func LUNsFor(s *pb.State, node uint64) (out []*pb.Disk) {
 	for _, g := range s.Groups {
 		for _, r := range g.Resources {
-			if d := LUNOf(s, r); d != nil && (g.Owner == node || notPossible(g, node) == "") {
+			if d := LUNOf(s, r); d != nil && (g.Owner == node || notPossible(g, node).IsZero()) {
 				out = append(out, d)
 			}
 		}
@@ -24,23 +26,23 @@ func LUNsFor(s *pb.State, node uint64) (out []*pb.Disk) {
 }
 
 // unreachedLUN returns a text if a node has no path to a LUN of a group, or an empty string.
-func unreachedLUN(s *pb.State, g *pb.Group, node uint64) string {
+func unreachedLUN(s *pb.State, g *pb.Group, node uint64) message.Text {
 	unreached := s.Nodes[node].GetFacts().GetUnreachedDisks()
 	if len(unreached) == 0 || mutant.On("LUN out of reach") {
-		return ""
+		return message.Text{}
 	}
 	for _, r := range g.Resources {
 		if d := LUNOf(s, r); d != nil && slices.Contains(unreached, d.Id) {
-			return "it has no path to " + d.Name
+			return catalog.NoPathToDisk.With(d.Name)
 		}
 	}
-	return ""
+	return message.Text{}
 }
 
 // OnlyElsewhere reports whether the owner of a group has no path to its LUN, and another possible
 // owner has one. Then failed resources need not be restarted on the current owner.
 func OnlyElsewhere(s *pb.State, g *pb.Group) bool {
-	return disarmed(s) == nil && unreachedLUN(s, g, g.Owner) != "" && slices.ContainsFunc(PossibleOwners(s, g), func(n *pb.Node) bool {
-		return n.Id != g.Owner && accepting(n) && roleLacks(s, g, n.Id) == ""
+	return disarmed(s) == nil && !unreachedLUN(s, g, g.Owner).IsZero() && slices.ContainsFunc(PossibleOwners(s, g), func(n *pb.Node) bool {
+		return n.Id != g.Owner && accepting(n) && roleLacks(s, g, n.Id).IsZero()
 	})
 }

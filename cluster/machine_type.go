@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -9,6 +8,8 @@ import (
 	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // DevicesFormat is the first database format in which VMs can have a generation ID, a tablet and a setting for freezing,
@@ -56,16 +57,21 @@ func nodesAgainst(s *pb.State, name string) (deprecated, lacking []string) {
 
 // MachineTypeFault says on which nodes QEMU lacks a versioned machine type or has deprecated it, or returns "".
 func MachineTypeFault(s *pb.State, name string) string {
+	return CodedMachineTypeFault(s, name).String()
+}
+
+// CodedMachineTypeFault is MachineTypeFault for texts with codes.
+func CodedMachineTypeFault(s *pb.State, name string) message.Text {
 	if !strings.Contains(name, ".") {
-		return "" // an alias such as q35, which nodes do not report
+		return message.Text{} // an alias such as q35, which nodes do not report
 	}
 	switch deprecated, lacking := nodesAgainst(s, name); {
 	case len(lacking) > 0:
-		return "QEMU on " + strings.Join(lacking, ", ") + " lacks the machine type " + name
+		return catalog.MachineTypeLacking.With(message.ListOf(lacking, ", "), name)
 	case len(deprecated) > 0:
-		return "QEMU on " + strings.Join(deprecated, ", ") + " has deprecated the machine type " + name
+		return catalog.MachineTypeDeprecated.With(message.ListOf(deprecated, ", "), name)
 	}
-	return ""
+	return message.Text{}
 }
 
 // ChooseMachineType returns the q35 machine type that an administrator named, as in pc-q35-9.2 or 9.2, if all nodes have
@@ -75,14 +81,14 @@ func ChooseMachineType(s *pb.State, text string) (string, error) {
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 		types := s.Nodes[id].GetFacts().GetMachineTypes()
 		if types == nil {
-			return "", fmt.Errorf("%s has not reported the machine types of its QEMU: check it with `clusterctl validate`", s.Nodes[id].Name)
+			return "", catalog.MachineTypesUnreported.Err(s.Nodes[id].Name)
 		}
 		known = slices.Concat(known, types.Current, types.Deprecated)
 	}
 	known = slices.DeleteFunc(known, func(name string) bool { return !strings.HasPrefix(name, q35Prefix) })
 	common := slices.DeleteFunc(slices.Clone(known), func(name string) bool { _, lacking := nodesAgainst(s, name); return len(lacking) > 0 })
 	if len(common) == 0 {
-		return "", fmt.Errorf("the nodes have no q35 machine type in common, so %q cannot be chosen: install the same QEMU on all", text)
+		return "", catalog.NoCommonMachineType.Err(text)
 	}
 	latest, name := slices.MaxFunc(common, compareTypes), strings.ToLower(strings.TrimSpace(text))
 	if name == "latest" || name == "q35" {
@@ -93,9 +99,9 @@ func ChooseMachineType(s *pb.State, text string) (string, error) {
 	case slices.Contains(common, name):
 		return name, nil
 	case slices.Contains(known, name):
-		return "", fmt.Errorf("%s, so the VM could not run there: upgrade QEMU first, or choose %s", MachineTypeFault(s, name), latest)
+		return "", catalog.MachineTypeNotEverywhere.Err(CodedMachineTypeFault(s, name), latest)
 	}
-	return "", fmt.Errorf("%q is not a q35 machine type of the nodes' QEMU: the latest that all have is %s", text, latest)
+	return "", catalog.NoSuchMachineType.Err(text, latest)
 }
 
 // CurrentMachineTypes returns the q35 machine types that all nodes have and none has deprecated, the oldest first. It is empty if
@@ -126,7 +132,7 @@ func MachineTypeForNew(s *pb.State, usual string) string {
 	switch {
 	case len(everywhere) > 0:
 		return everywhere[len(everywhere)-1]
-	case MachineTypeFault(s, usual) == "":
+	case CodedMachineTypeFault(s, usual).IsZero():
 		return usual
 	case len(s.Peers) > 0 && len(own) > 0:
 		return own[0] // the one that a peer's older QEMU most probably has

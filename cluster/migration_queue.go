@@ -2,10 +2,11 @@ package cluster
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/migration"
 )
 
@@ -32,7 +33,7 @@ func atOnce(n uint32) int {
 // migrationOptions validates the options of a migration.
 func migrationOptions(o *pb.MigrationOptions) error {
 	if o.GetStreams() > migration.MaxStreams {
-		return fmt.Errorf("%d streams are too many: the limit is %d", o.GetStreams(), migration.MaxStreams)
+		return catalog.TooManyStreams.Err(o.GetStreams(), migration.MaxStreams)
 	}
 	if _, err := migration.ParseCompression(o.GetCompression()); err != nil {
 		return err
@@ -41,10 +42,10 @@ func migrationOptions(o *pb.MigrationOptions) error {
 		return err
 	}
 	if o.GetBandwidth() > maxRate || o.GetMaxBandwidth() > maxRate {
-		return fmt.Errorf("the bandwidth can be at most %d bytes a second", uint64(maxRate))
+		return catalog.BandwidthTooHigh.Err(uint64(maxRate))
 	}
 	if o.GetMaxBandwidth() > 0 && o.GetMaxBandwidth() < o.GetBandwidth() {
-		return fmt.Errorf("the maximum bandwidth, %d bytes a second, is less than the bandwidth, %d", o.GetMaxBandwidth(), o.GetBandwidth())
+		return catalog.MaxBandwidthTooLow.Err(o.GetMaxBandwidth(), o.GetBandwidth())
 	}
 	return nil
 }
@@ -58,6 +59,8 @@ type Queued struct {
 	Migration *pb.Migration
 	// Waits is why the migration cannot begin now; empty if it is in progress or may begin.
 	Waits string
+	// CodedWaits is Waits with its code.
+	CodedWaits message.Text
 }
 
 // MigrationQueue returns all migrations: first those in progress, then those that wait, in the
@@ -83,15 +86,17 @@ func migrationQueue(s *pb.State, h *Holdings) []Queued {
 	})
 	for i := range out {
 		g := s.Groups[out[i].Group]
+		var waits message.Text
 		if m := g.Migration; CaptureOpen(g) && !yieldsInQueue(s, m.Begun) {
-			out[i].Waits = "its backup is being interrupted"
+			waits = catalog.BackupBeingInterrupted.With()
 		} else if !m.Begun {
 			if a, kept := keepsInQueue(s, g, opMigration); kept {
-				out[i].Waits = a.describe()
-			} else if out[i].Waits = q.blocked(m); out[i].Waits == "" {
+				waits = a.describe()
+			} else if waits = q.blocked(m); waits.IsZero() {
 				q.take(m)
 			}
 		}
+		out[i].Waits, out[i].CodedWaits = waits.String(), waits
 	}
 	return out
 }
@@ -118,15 +123,17 @@ func (q *queue) take(m *pb.Migration) {
 }
 
 // blocked returns why a migration cannot begin, or an empty string.
-func (q *queue) blocked(m *pb.Migration) string {
-	name := func(id uint64) string { return cmp.Or(q.s.Nodes[id].GetName(), fmt.Sprintf("node %d", id)) }
+func (q *queue) blocked(m *pb.Migration) message.Text {
+	name := func(id uint64) message.Text {
+		return cmp.Or(catalog.NodeName.With(q.s.Nodes[id].GetName()), catalog.NamedOwner.With(id))
+	}
 	if n := MovesOut(q.s); q.out[m.From] >= n {
-		return fmt.Sprintf("%s already has %d outgoing migrations, which is the limit", name(m.From), n)
+		return catalog.OutgoingMigrationsLimit.With(name(m.From), n)
 	}
 	if n := MovesIn(q.s); q.in[m.To] >= n {
-		return fmt.Sprintf("%s already has %d incoming migrations, which is the limit", name(m.To), n)
+		return catalog.IncomingMigrationsLimit.With(name(m.To), n)
 	}
-	return ""
+	return message.Text{}
 }
 
 // turns returns the queued migrations from a node that may begin, by VM, and the next migration in the queue,

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // A migration or a storage move may wait in its queue for days. From TaskFormat on, the VM is backed up, replicated and changed
@@ -93,7 +95,7 @@ func readyBackup(s *pb.State, l Local, g *pb.Group, groups []*pb.Group, matches 
 	running := attemptsOn(l.Node, groups)
 	return findJob(g, func(j *pb.BackupJob) bool {
 		return !IsReplicaTarget(j.Target) && firstFor(g, j.Target) == j && !BackupDelayed(j, l.WallMS) && matches(j) &&
-			BackupWaitsForPeer(s, g, j) == "" && running[j.Target] < BackupsAtOnce(s.BackupTargets[j.Target])
+			CodedBackupWaitsForPeer(s, g, j).IsZero() && running[j.Target] < BackupsAtOnce(s.BackupTargets[j.Target])
 	})
 }
 
@@ -103,14 +105,12 @@ func (d *Database) requeueMigration(c *pb.Command, g *pb.Group, job uint64) {
 	if j := BackupJobOf(g, job); j != nil {
 		j.NotBeforeMs = 0 // the delay after an earlier failure is over
 	}
-	d.event(c, Info, "migration-yielded", g.Name,
-		"the migration of %s to %s is slow, and will restart after the backup that is waiting for it",
-		g.Name, d.nodeName(g.Migration.To))
+	d.event(c, g.Name, catalog.MigrationYielded.With(g.Name, d.nodeName(g.Migration.To)))
 }
 
 // queuedBehind returns why a queued migration or storage move waits: for an operation on its VM, or for
 // another VM that is ahead in the queue.
-func queuedBehind(s *pb.State, g *pb.Group, op pb.Operation) string {
+func queuedBehind(s *pb.State, g *pb.Group, op pb.Operation) message.Text {
 	if a, kept := keepsInQueue(s, g, op); kept {
 		return a.describe()
 	}

@@ -1,11 +1,12 @@
 package cluster
 
 import (
-	"fmt"
 	"iter"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -16,14 +17,18 @@ const formatNames = 11
 // CheckName validates the name of a cluster, a node or a CPU model. These names are used in DNS, certificates
 // and command lines.
 func CheckName(what, name string) error {
+	return CodedCheckName(message.Plain(what), name)
+}
+
+// CodedCheckName is CheckName for texts with codes.
+func CodedCheckName(what message.Text, name string) error {
 	if name == "" || len(name) > maxName {
-		return fmt.Errorf("the name of a %s has 1 to %d characters, %q has %d", what, maxName, name, len(name))
+		return catalog.NameLength.Err(what, maxName, name, len(name))
 	}
 	for i, r := range name {
 		letter := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
 		if !letter && (i == 0 || r != '-' && r != '_' && r != '.') {
-			return fmt.Errorf("the name of a %s must begin with a letter or digit and contain only letters, digits, '-', '_' and '.': %q does not",
-				what, name)
+			return catalog.NameCharacters.Err(what, name)
 		}
 	}
 	return nil
@@ -31,26 +36,36 @@ func CheckName(what, name string) error {
 
 // CheckLabel validates the name of a VM, group, volume, rule or similar object.
 func CheckLabel(s *pb.State, what, name string) error {
-	asBefore, err := CheckName(what, name), resources.CheckLabel(name)
+	return CodedCheckLabel(s, message.Plain(what), name)
+}
+
+// CodedCheckLabel is CheckLabel for texts with codes.
+func CodedCheckLabel(s *pb.State, what message.Text, name string) error {
+	asBefore, err := CodedCheckName(what, name), resources.CheckLabel(name)
 	switch {
 	case FormatOf(s) < formatNames && asBefore != nil && err == nil:
-		return fmt.Errorf("%w; %s", asBefore, tooEarly(s, formatNames))
+		return catalog.TwoClauses.Err(asBefore, tooEarly(s, formatNames))
 	case FormatOf(s) < formatNames:
 		return asBefore
 	case err != nil:
-		return fmt.Errorf("%q cannot be the name of a %s: %w", name, what, err)
+		return catalog.NameInvalid.Err(name, what, err)
 	}
 	return nil
 }
 
 // CheckNewLabel is CheckLabel for a new object: it also refuses a name that is in have, ignoring case.
 func CheckNewLabel(s *pb.State, what, name string, have iter.Seq[string]) error {
-	if err := CheckLabel(s, what, name); err != nil {
+	return CodedCheckNewLabel(s, message.Plain(what), name, have)
+}
+
+// CodedCheckNewLabel is CheckNewLabel for texts with codes.
+func CodedCheckNewLabel(s *pb.State, what message.Text, name string, have iter.Seq[string]) error {
+	if err := CodedCheckLabel(s, what, name); err != nil {
 		return err
 	}
 	for _, other := range slices.Sorted(have) {
 		if other == name || FormatOf(s) >= formatNames && resources.SameLabel(other, name) {
-			return fmt.Errorf("a %s named %s already exists", what, other)
+			return catalog.NameExists.Err(what, other)
 		}
 	}
 	return nil
@@ -72,9 +87,9 @@ const maxResourceBytes = 100
 
 func checkNewResource(s *pb.State, g *pb.Group, name string) error {
 	if len(name) > maxResourceBytes {
-		return fmt.Errorf("the name of a resource has %d bytes at most, %q has %d", maxResourceBytes, name, len(name))
+		return catalog.ResourceNameTooLong.Err(maxResourceBytes, name, len(name))
 	}
-	return CheckNewLabel(s, "resource of "+g.Name, name, func(yield func(string) bool) {
+	return CodedCheckNewLabel(s, catalog.NounResourceOf.With(g.Name), name, func(yield func(string) bool) {
 		for _, r := range g.Resources {
 			if !yield(r.Name) {
 				return

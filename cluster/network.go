@@ -6,9 +6,10 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -41,7 +42,7 @@ func (d *Database) findNetworks(c *pb.Command) {
 		}
 		if !seen[subnet] {
 			delete(d.s.Networks, subnet)
-			d.event(c, Info, "network-removed", n.Name, "%s (%s) was removed, because no node has an address on it", n.Name, subnet)
+			d.event(c, n.Name, catalog.NetworkRemoved.With(n.Name, subnet))
 			continue
 		}
 		n.Role = d.defaultRole(subnet)
@@ -64,7 +65,7 @@ func (d *Database) addNetwork(c *pb.Command, subnet string) {
 		n.Name = fmt.Sprintf("Cluster Network %d", i)
 	}
 	d.s.Networks[subnet] = n
-	d.event(c, Info, "network-found", n.Name, "%s is %s", n.Name, subnet)
+	d.event(c, n.Name, catalog.NetworkFound.With(n.Name, subnet))
 }
 
 // defaultRole returns none for the network of a SAN, and cluster-and-client for the network with
@@ -91,16 +92,16 @@ func (d *Database) networkNamed(name string) *pb.Network {
 func (d *Database) networkSet(c *pb.Command, k *pb.NetworkSet) *pb.Result {
 	n := d.networkNamed(k.Network)
 	if n == nil {
-		return notFound("network", k.Network)
+		return notFound(catalog.NoSuchNetwork.With(k.Network))
 	}
 	if other := d.networkNamed(k.Name); k.Name != "" && other != nil && other != n {
-		return refuse(pb.Code_CODE_REFUSED, "%s is already named %q", other.Subnet, k.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NetworkAlreadyNamed.With(other.Subnet, k.Name))
 	}
 	if len(k.Name) > maxName {
-		return refuse(pb.Code_CODE_INVALID, "the name of a network has at most %d characters", maxName)
+		return refuse(pb.Code_CODE_INVALID, catalog.NetworkNameTooLong.With(maxName))
 	}
 	if err := checkOneLine(k.Name); err != nil && FormatOf(d.s) >= TagFormat {
-		return refuse(pb.Code_CODE_INVALID, "%q cannot be the name of a network: %v", k.Name, err)
+		return refuse(pb.Code_CODE_INVALID, catalog.NetworkNameInvalid.With(k.Name, message.OfError(err)))
 	}
 	role := n.Role
 	if k.Role != pb.NetworkRole_NETWORK_ROLE_UNSPECIFIED {
@@ -108,31 +109,30 @@ func (d *Database) networkSet(c *pb.Command, k *pb.NetworkSet) *pb.Result {
 	}
 	if place := max(k.MigrationOrder.GetOrder(), n.MigrationOrder); place > 0 && role == pb.NetworkRole_NETWORK_ROLE_NONE &&
 		(k.MigrationOrder == nil || k.MigrationOrder.Order > 0) {
-		return refuse(pb.Code_CODE_REFUSED, "the cluster does not use %s (its role is none), so it cannot carry migrations: "+
-			"set another role, or set its migration order to 0", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.UnusedNetworkForMigration.With(n.Name))
 	}
 	for _, other := range d.s.Networks {
 		if o := k.MigrationOrder.GetOrder(); o != 0 && other != n && other.MigrationOrder == o {
-			return refuse(pb.Code_CODE_REFUSED, "%s already has migration order %d: give it another number first, or 0 for none", other.Name, o)
+			return refuse(pb.Code_CODE_REFUSED, catalog.MigrationOrderTaken.With(other.Name, o))
 		}
 	}
 	if k.Role != pb.NetworkRole_NETWORK_ROLE_UNSPECIFIED && k.Role != n.Role {
 		if res := d.mayHaveRole(n, k.Role); res != nil {
 			return res
 		}
-		d.event(c, Info, "network-set", n.Name, "the role of %s is now %s, it was %s", n.Name, NetworkRoleOf(k.Role), NetworkRoleOf(n.Role))
+		d.event(c, n.Name, catalog.NetworkSetRole.With(n.Name, NetworkRoleOf(k.Role), NetworkRoleOf(n.Role)))
 		n.Role = k.Role
 	}
 	if k.Name != "" && k.Name != n.Name {
-		d.event(c, Info, "network-set", k.Name, "%s was renamed to %s", n.Name, k.Name)
+		d.event(c, k.Name, catalog.NetworkSetName.With(n.Name, k.Name))
 		n.Name = k.Name
 	}
 	if k.Metric != 0 && k.Metric != n.Metric {
-		d.event(c, Info, "network-set", n.Name, "the metric of %s is now %d, it was %d", n.Name, k.Metric, n.Metric)
+		d.event(c, n.Name, catalog.NetworkSetMetric.With(n.Name, k.Metric, n.Metric))
 		n.Metric = k.Metric
 	}
 	if o := k.MigrationOrder; o != nil && o.Order != n.MigrationOrder {
-		d.event(c, Info, "network-set", n.Name, "the migration order of %s is now %d, it was %d", n.Name, o.Order, n.MigrationOrder)
+		d.event(c, n.Name, catalog.NetworkSetMigrationOrder.With(n.Name, o.Order, n.MigrationOrder))
 		n.MigrationOrder = o.Order
 	}
 	n.Kept = n.Kept || k.Role != pb.NetworkRole_NETWORK_ROLE_UNSPECIFIED || k.Metric != 0
@@ -143,8 +143,7 @@ func (d *Database) networkSet(c *pb.Command, k *pb.NetworkSet) *pb.Result {
 // address unreachable for clients.
 func (d *Database) mayHaveRole(n *pb.Network, role pb.NetworkRole) *pb.Result {
 	if OnNetwork(n.Subnet, d.s.Cluster.Address) && role != pb.NetworkRole_NETWORK_ROLE_CLUSTER_AND_CLIENT {
-		return refuse(pb.Code_CODE_REFUSED, "the cluster's address %s is on %s, so its role must be cluster-and-client: "+
-			"move the address first with `clusterctl cluster set --ip`", d.s.Cluster.Address, n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NetworkHasClusterAddress.With(d.s.Cluster.Address, n.Name))
 	}
 	if role != pb.NetworkRole_NETWORK_ROLE_NONE {
 		return nil
@@ -153,7 +152,7 @@ func (d *Database) mayHaveRole(n *pb.Network, role pb.NetworkRole) *pb.Result {
 	for i, a := range ids {
 		for _, b := range ids[i+1:] {
 			if !d.shareOtherNetwork(a, b, n.Subnet) {
-				return refuse(pb.Code_CODE_REFUSED, "%s and %s have no other network for the cluster than %s", d.nodeName(a), d.nodeName(b), n.Name)
+				return refuse(pb.Code_CODE_REFUSED, catalog.LastClusterNetwork.With(d.nodeName(a), d.nodeName(b), n.Name))
 			}
 		}
 	}
@@ -180,9 +179,9 @@ func (d *Database) pathsReport(c *pb.Command, k *pb.PathsReport) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
 	case n == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	case n.Epoch != k.Epoch || n.State != pb.NodeState_NODE_STATE_UP:
-		return stale("node "+n.Name, n.Epoch, k.Epoch)
+		return stale(catalog.NamedNode.With(n.Name), n.Epoch, k.Epoch)
 	}
 	before := lostPaths(d.s)
 	n.Unreached = slices.DeleteFunc(k.Unreached, func(u *pb.Unreached) bool {
@@ -191,15 +190,12 @@ func (d *Database) pathsReport(c *pb.Command, k *pb.PathsReport) *pb.Result {
 	after := lostPaths(d.s)
 	for _, w := range sortedWays(after) {
 		if len(before[w]) == 0 {
-			d.event(c, Warning, "network-path-lost", d.nodeName(w.node),
-				"%s cannot be reached from %s over %s (%s); the other networks of the cluster are still used",
-				d.nodeName(w.node), n.Name, d.s.Networks[w.network].Name, w.network)
+			d.event(c, d.nodeName(w.node), catalog.NetworkPathLost.With(d.nodeName(w.node), n.Name, d.s.Networks[w.network].Name, w.network))
 		}
 	}
 	for _, w := range sortedWays(before) {
 		if len(after[w]) == 0 {
-			d.event(c, Info, "network-path-restored", d.nodeName(w.node), "%s can be reached over %s (%s) again",
-				d.nodeName(w.node), d.s.Networks[w.network].GetName(), w.network)
+			d.event(c, d.nodeName(w.node), catalog.NetworkPathRestored.With(d.nodeName(w.node), d.s.Networks[w.network].GetName(), w.network))
 		}
 	}
 	return ok()
@@ -245,7 +241,12 @@ func Networks(s *pb.State) []*pb.Network {
 
 // LostPaths describes the lost paths on a network.
 func LostPaths(s *pb.State, subnet string) []string {
-	var out []string
+	return message.Strings(CodedLostPaths(s, subnet))
+}
+
+// CodedLostPaths is LostPaths for texts with codes.
+func CodedLostPaths(s *pb.State, subnet string) []message.Text {
+	var out []message.Text
 	lost := lostPaths(s)
 	for _, w := range sortedWays(lost) {
 		if w.network != subnet {
@@ -255,7 +256,7 @@ func LostPaths(s *pb.State, subnet string) []string {
 		for _, id := range lost[w] {
 			by = append(by, s.Nodes[id].GetName())
 		}
-		out = append(out, fmt.Sprintf("%s cannot be reached from %s", s.Nodes[w.node].GetName(), strings.Join(by, ", ")))
+		out = append(out, catalog.UnreachableFrom.With(s.Nodes[w.node].GetName(), message.ListOf(by, ", ")))
 	}
 	return out
 }
@@ -330,5 +331,5 @@ func ParseNetworkRole(name string) (pb.NetworkRole, error) {
 			return r, nil
 		}
 	}
-	return 0, fmt.Errorf("%q is not a role of a network: choose cluster, cluster-and-client or none", name)
+	return 0, catalog.NoSuchNetworkRole.Err(name)
 }

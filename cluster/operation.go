@@ -1,6 +1,9 @@
 package cluster
 
-import pb "quorate/cluster/clusterpb"
+import (
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
+)
 
 // Short names of the operations.
 const (
@@ -54,8 +57,9 @@ const (
 // operation has all facts about one kind of operation. operation_table.go has one for each.
 type operation struct {
 	// name is for scripts. noun and participle are for sentences: "the NOUN of web", "web cannot be PARTICIPLE".
-	name, noun, participle string
-	kind                   operationKind
+	name             string
+	noun, participle message.Text
+	kind             operationKind
 
 	// overlaps says what happens to an operation that is requested while this one is in progress.
 	overlaps overlaps

@@ -1,6 +1,9 @@
 package cluster
 
-import pb "quorate/cluster/clusterpb"
+import (
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+)
 
 // The sets of operations from which the rows of the table are built.
 var (
@@ -64,12 +67,12 @@ var (
 // Apply reads it, so a cell between two operations of the kind byOwner that is or becomes Refused must depend on the format.
 var operations = map[pb.Operation]operation{
 	opStart: {
-		name: "start", noun: "start", participle: "started",
+		name: "start", noun: catalog.NounStart.With(), participle: catalog.ParticipleStarted.With(),
 		kind: byOwner, byOperator: true, refusedInShutdown: true, continues: opRestart,
 		overlaps: towardRunning,
 	},
 	opStop: {
-		name: "stop", noun: "stop", participle: "stopped",
+		name: "stop", noun: catalog.NounStop.With(), participle: catalog.ParticipleStopped.With(),
 		kind: byOwner, byOperator: true, waitsForClaims: true,
 		// A start is the later wish, and a revert does not wait for the guest.
 		overlaps: overlaps{
@@ -79,7 +82,7 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opSave: {
-		name: "save", noun: "save", participle: "saved",
+		name: "save", noun: catalog.NounSave.With(), participle: catalog.ParticipleSaved.With(),
 		kind: byOwner, byOperator: true, waitsForClaims: true,
 		// The saved memory fits only the settings and disks that the VM has now.
 		overlaps: overlaps{
@@ -89,7 +92,7 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opMigration: {
-		name: "migration", noun: "migration", participle: "migrated",
+		name: "migration", noun: catalog.NounMigration.With(), participle: catalog.ParticipleMigrated.With(),
 		kind: byOwner, byOperator: true, refusedInShutdown: true, cancelCommand: "clusterctl migration cancel %s",
 		// The target has built its process from the current settings and disks. The VM runs, so a start does nothing.
 		overlaps: overlaps{
@@ -99,7 +102,7 @@ var operations = map[pb.Operation]operation{
 		phases: []phase{inQueue},
 	},
 	opStorageMove: {
-		name: "storage-move", noun: "storage move", participle: "moved to another volume",
+		name: "storage-move", noun: catalog.NounStorageMove.With(), participle: catalog.ParticipleStorageMoved.With(),
 		kind: byOwner, byOperator: true, refusedInShutdown: true, cancelCommand: "clusterctl vm move-storage %s --cancel",
 		// A move may take hours, in which a VM must not be without backups. A start or stop makes its copy stale.
 		overlaps: overlaps{
@@ -116,7 +119,7 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opStorageCleanup: {
-		name: "storage-cleanup", noun: "cleanup after the storage move", participle: "cleaned up",
+		name: "storage-cleanup", noun: catalog.NounStorageCleanup.With(), participle: catalog.ParticipleCleanedUp.With(),
 		kind: byOwner, byOperator: true, uncancellable: true, continues: opStorageMove,
 		// The process is free again. The directory keeps its name and its files until the other one is gone.
 		overlaps: overlaps{
@@ -125,7 +128,7 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opCheckpoint: {
-		name: "checkpoint", noun: "checkpoint", participle: "given a checkpoint",
+		name: "checkpoint", noun: catalog.NounCheckpoint.With(), participle: catalog.ParticipleCheckpointed.With(),
 		kind: byOwner, byOperator: true,
 		// A process starts only on committed layers.
 		overlaps: overlaps{
@@ -135,7 +138,7 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opRevert: {
-		name: "revert", noun: "revert", participle: "reverted",
+		name: "revert", noun: catalog.NounRevert.With(), participle: catalog.ParticipleReverted.With(),
 		kind: byOwner,
 		// A revert stops the VM itself. Its checkpoint must not be deleted meanwhile.
 		overlaps: overlaps{
@@ -144,7 +147,7 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opMerge: {
-		name: "merge", noun: "merge of deleted checkpoints", participle: "merged",
+		name: "merge", noun: catalog.NounMerge.With(), participle: catalog.ParticipleMerged.With(),
 		kind: byOwner, byOperator: true,
 		// Nobody waits for a merge, so it yields to every user of the process or the layers.
 		overlaps: overlaps{
@@ -158,7 +161,7 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opBackup: {
-		name: "backup", noun: "backup", participle: "backed up",
+		name: "backup", noun: catalog.NounBackup.With(), participle: catalog.ParticipleBackedUp.With(),
 		kind: byOwner, byOperator: true, cancelCommand: "clusterctl backup cancel %s",
 		overlaps: overlaps{
 			beside:    besideCapture,
@@ -167,7 +170,7 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opReplication: {
-		name: "replication", noun: "replication", participle: "replicated",
+		name: "replication", noun: catalog.NounReplication.With(), participle: catalog.ParticipleReplicated.With(),
 		kind: byOwner, byOperator: true, frequent: true,
 		// A replication over a slow line would otherwise keep a VM from ever being backed up.
 		overlaps: overlaps{
@@ -177,12 +180,12 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opRestore: {
-		name: "restore", noun: "restore", participle: "restored",
+		name: "restore", noun: catalog.NounRestore.With(), participle: catalog.ParticipleRestored.With(),
 		kind:     byHandlerWhileOff,
 		overlaps: makingFiles,
 	},
 	opClone: {
-		name: "clone", noun: "clone", participle: "cloned",
+		name: "clone", noun: catalog.NounClone.With(), participle: catalog.ParticipleCloned.With(),
 		kind: byHandlerWhileOff,
 		// A clone reads the current disks, so other readers may run, but no writer.
 		overlaps: overlaps{
@@ -191,7 +194,7 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opCheckpointClone: {
-		name: "checkpoint-clone", noun: "clone of a checkpoint", participle: "cloned",
+		name: "checkpoint-clone", noun: catalog.NounCheckpointClone.With(), participle: catalog.ParticipleCloned.With(),
 		kind: byHandler,
 		// Only a merge changes the layers of a checkpoint. They must also stay in their place.
 		overlaps: overlaps{
@@ -201,32 +204,32 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opCreate: {
-		name: "create", noun: "creation", participle: "created",
+		name: "create", noun: catalog.NounCreation.With(), participle: catalog.ParticipleCreated.With(),
 		kind: byHandler, createsVM: true,
 		overlaps: makingFiles,
 	},
 	opImport: {
-		name: "import", noun: "import", participle: "imported",
+		name: "import", noun: catalog.NounImport.With(), participle: catalog.ParticipleImported.With(),
 		kind: byHandler, createsVM: true,
 		overlaps: makingFiles,
 	},
 	opRename: {
-		name: "rename", noun: "rename", participle: "renamed",
+		name: "rename", noun: catalog.NounRename.With(), participle: catalog.ParticipleRenamed.With(),
 		kind:     byHandlerWhileOff,
 		overlaps: retiring,
 	},
 	opTemplate: {
-		name: "template", noun: "conversion", participle: "converted",
+		name: "template", noun: catalog.NounConversion.With(), participle: catalog.ParticipleConverted.With(),
 		kind:     byHandlerWhileOff,
 		overlaps: retiring,
 	},
 	opDelete: {
-		name: "delete", noun: "deletion", participle: "removed",
+		name: "delete", noun: catalog.NounDeletion.With(), participle: catalog.ParticipleRemoved.With(),
 		kind:     byHandlerWhileOff,
 		overlaps: retiring,
 	},
 	opSettingsChange: {
-		name: "settings-change", noun: "change of the settings", participle: "changed",
+		name: "settings-change", noun: catalog.NounSettingsChange.With(), participle: catalog.ParticipleChanged.With(),
 		kind: byHandler,
 		// A change takes a moment, so others wait instead of being refused. Work on the disks alone does not notice it.
 		overlaps: overlaps{
@@ -235,7 +238,7 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opDiskChange: {
-		name: "disk-change", noun: "change of the disks", participle: "changed",
+		name: "disk-change", noun: catalog.NounDiskChange.With(), participle: catalog.ParticipleChanged.With(),
 		kind: byHandler,
 		// As for a change of the settings, but work on the disks waits too.
 		overlaps: overlaps{
@@ -245,17 +248,17 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opRestart: {
-		name: "restart", noun: "restart", participle: "restarted",
+		name: "restart", noun: catalog.NounRestart.With(), participle: catalog.ParticipleRestarted.With(),
 		kind: byOwner, control: true, byOperator: true, waitsForClaims: true, refusedInShutdown: true,
 		overlaps: towardRunning,
 	},
 	opReset: {
-		name: "reset", noun: "reset", participle: "reset",
+		name: "reset", noun: catalog.NounReset.With(), participle: catalog.NounReset.With(),
 		kind: byOwner, control: true, byOperator: true, waitsForClaims: true,
 		overlaps: towardRunning,
 	},
 	opPause: {
-		name: "pause", noun: "pause", participle: "paused",
+		name: "pause", noun: catalog.NounPause.With(), participle: catalog.ParticiplePaused.With(),
 		kind: byOwner, control: true, byOperator: true, waitsForClaims: true,
 		// Every later wish for the VM's state takes the place of the pause.
 		overlaps: overlaps{
@@ -265,12 +268,12 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opResume: {
-		name: "resume", noun: "resume", participle: "resumed",
+		name: "resume", noun: catalog.NounResume.With(), participle: catalog.ParticipleResumed.With(),
 		kind: byOwner, control: true, byOperator: true, waitsForClaims: true,
 		overlaps: towardRunning,
 	},
 	opFill: {
-		name: "disk-copy", noun: "copy of the disks", participle: "copied",
+		name: "disk-copy", noun: catalog.NounDiskCopy.With(), participle: catalog.ParticipleCopied.With(),
 		kind: byOwner, uncancellable: true,
 		// The VM can run, but its files are incomplete and only its owner serves the rest. A deletion gives the copy up.
 		overlaps: overlaps{
@@ -279,7 +282,7 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opAttach: {
-		name: "attach", noun: "attachment of disks", participle: "given disks of a restore point",
+		name: "attach", noun: catalog.NounAttachment.With(), participle: catalog.ParticipleAttached.With(),
 		kind: byHandler,
 		// The disks belong to this process on this node, and no saved state or checkpoint may contain them.
 		overlaps: overlaps{
@@ -288,11 +291,11 @@ var operations = map[pb.Operation]operation{
 		},
 	},
 	opVerify: {
-		name: "verify", noun: "verification", participle: "verified",
+		name: "verify", noun: catalog.NounVerification.With(), participle: catalog.ParticipleVerified.With(),
 		kind: byHandlerAside, byOperator: true,
 	},
 	opUpload: {
-		name: "upload", noun: "upload", participle: "uploaded",
+		name: "upload", noun: catalog.NounUpload.With(), participle: catalog.ParticipleUploaded.With(),
 		kind: byHandlerAside,
 	},
 }

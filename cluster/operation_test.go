@@ -51,7 +51,7 @@ func TestTasksAsideNeitherWaitNorBlock(t *testing.T) {
 func TestEveryOperationHasItsRow(t *testing.T) {
 	for _, op := range allOperations() {
 		row := operations[op]
-		if row.name == "" || row.noun == "" || row.participle == "" || OperationNamed(row.name) != op {
+		if row.name == "" || row.noun.IsZero() || row.participle.IsZero() || OperationNamed(row.name) != op {
 			t.Errorf("%v has the row %+v, want a name of its own, a noun and a participle", op, row)
 		}
 		if o := row.overlaps; o.beside&o.wait|o.beside&o.interrupt|o.wait&o.interrupt != 0 {
@@ -388,7 +388,7 @@ func TestEveryOperationCanBeCancelled(t *testing.T) {
 			case opMigration:
 				d.must(&pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "sql", Id: task.Ref, Reason: "cancelled"}}})
 			case opBackup, opReplication:
-				d.endAttempt(&pb.BackupEnd{Reason: g.Backups.Attempt.Interrupted})
+				d.endAttempt(&pb.BackupEnd{Reason: g.Backups.Attempt.Interrupted, CodedReason: g.Backups.Attempt.CodedInterrupted})
 			case opMerge:
 				if !MergeYields(d.s, g, true) {
 					t.Error("the merge does not yield after it was cancelled")

@@ -1,11 +1,13 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/resources"
 )
 
@@ -25,7 +27,7 @@ func (c *Controller) reassignGroups(in Input) []*pb.Command {
 		}
 		reason := given.needsOwnerBecause(g)
 		// During a shutdown, groups stay with a node that is switched off, unless its removal waits for them.
-		if reason == "" || shuttingDown(in.State) && g.Type != TypeCluster && !in.State.Nodes[g.Owner].GetLeaving() {
+		if reason.IsZero() || shuttingDown(in.State) && g.Type != TypeCluster && !in.State.Nodes[g.Owner].GetLeaving() {
 			continue
 		}
 		if candidates == nil {
@@ -34,10 +36,12 @@ func (c *Controller) reassignGroups(in Input) []*pb.Command {
 		set := slices.Clone(candidates)
 		for i := range set {
 			if set[i].ID == g.Owner && set[i].Up && !startPending(g) {
-				set[i].Unfit = "it failed there"
+				unfit := catalog.FailedThere.With()
+				set[i].Unfit, set[i].CodedUnfit = unfit.String(), unfit
 			}
 			if g.Type == TypeCluster && set[i].Unfit == "" {
-				set[i].Unfit = addressUnfit(in.State, g, set[i].ID)
+				unfit := addressUnfit(in.State, g, set[i].ID)
+				set[i].Unfit, set[i].CodedUnfit = unfit.String(), unfit
 			}
 		}
 		need := needNow(g)
@@ -55,8 +59,9 @@ func (c *Controller) reassignGroups(in Input) []*pb.Command {
 				candidates[i].Give(needOf(g))
 			}
 		}
+		reasonText := catalog.TwoClauses.With(reason, p.CodedChosen(nodeNamed(in.State, g.Owner)))
 		out = append(out, &pb.Command{Kind: &pb.Command_GroupAssign{GroupAssign: &pb.GroupAssign{
-			Name: g.Name, Epoch: g.Epoch, To: p.Node, Reason: reason + "; " + p.Chosen(nodeNamed(in.State, g.Owner)),
+			Name: g.Name, Epoch: g.Epoch, To: p.Node, Reason: reasonText.String(), CodedReason: messagepb.Of(reasonText),
 		}}})
 	}
 	return out
@@ -71,8 +76,9 @@ func endedWithOwner(s *pb.State, g *pb.Group) []*pb.Command {
 		s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP {
 		return nil
 	}
+	detail := catalog.EndedWithNode.With()
 	return []*pb.Command{{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: g.Name, Status: &pb.GroupStatus{
-		State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: g.Epoch, Detail: "it ended with its node",
+		State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: g.Epoch, Detail: detail.String(), CodedDetail: messagepb.Of(detail),
 	}}}}}
 }
 
@@ -107,47 +113,47 @@ func (p placing) withDevices(g *pb.Group, set []resources.Candidate) []resources
 	out := slices.Clone(set)
 	for i := range out {
 		if out[i].Unfit == "" {
-			out[i].Unfit = DevicesLacking(p.s, g, p.s.Nodes[out[i].ID])
+			out[i].Unfit, out[i].CodedUnfit = DevicesLacking(p.s, g, p.s.Nodes[out[i].ID]), message.Text{}
 		}
 	}
 	return out
 }
 
 // needsOwnerBecause returns why a group needs another owner, or an empty string.
-func (p placing) needsOwnerBecause(g *pb.Group) string {
+func (p placing) needsOwnerBecause(g *pb.Group) message.Text {
 	s := p.s
 	owner := s.Nodes[g.Owner]
 	switch {
 	case owner.GetState() != pb.NodeState_NODE_STATE_UP && !ownerStopped(s, g):
-		return ""
+		return message.Text{}
 	case owner == nil:
-		return "its owner was removed"
+		return catalog.OwnerWasRemoved.With()
 	case owner.State == pb.NodeState_NODE_STATE_DOWN:
-		return owner.Name + " is down"
+		return catalog.CheckedNodeDown.With(owner.Name)
 	case g.Type == TypeCluster:
 		return addressLostBy(s, g, owner)
 	case owner.State == pb.NodeState_NODE_STATE_UP && g.Desire == pb.Desire_DESIRE_STARTED && g.Restarts >= maxRestarts &&
 		g.Status.State == pb.GroupState_GROUP_STATE_FAILED && g.Status.Epoch == g.Epoch &&
-		(unreachedLUN(s, g, g.Owner) != "" || !failedTooOften(s, g, p.wallMS)):
+		(!unreachedLUN(s, g, g.Owner).IsZero() || !failedTooOften(s, g, p.wallMS)):
 		if g.Type == TypeRole {
-			return fmt.Sprintf("it failed on %s: %s", owner.Name, g.Status.Detail)
+			return catalog.FailedOnNode.With(owner.Name, g.Status.CodedDetail.Text(g.Status.Detail))
 		}
 		if restartedElsewhere(g) {
-			return fmt.Sprintf("it was stopped on %s: %s", owner.Name, g.Status.Detail)
+			return catalog.StoppedOnNode.With(owner.Name, g.Status.CodedDetail.Text(g.Status.Detail))
 		}
-		return fmt.Sprintf("it failed %d times on %s: %s", g.Restarts, owner.Name, g.Status.Detail)
+		return catalog.FailedRepeatedlyOnNode.With(g.Restarts, owner.Name, g.Status.CodedDetail.Text(g.Status.Detail))
 	case owner.State == pb.NodeState_NODE_STATE_UP && startPending(g):
-		if why := p.barsStart(g); why != "" {
-			return fmt.Sprintf("it must not run on %s: %s", owner.Name, why)
+		if why := p.barsStart(g); !why.IsZero() {
+			return catalog.BarredFromNode.With(owner.Name, why)
 		}
-		if why := unreachedLUN(s, g, g.Owner); why != "" {
-			return fmt.Sprintf("it cannot run on %s: %s", owner.Name, why)
+		if why := unreachedLUN(s, g, g.Owner); !why.IsZero() {
+			return catalog.UnfitForNode.With(owner.Name, why)
 		}
 		if p.startsWithKVMElsewhere(g) {
-			return owner.Name + " has no KVM"
+			return catalog.NamedNodeLacksKVM.With(owner.Name)
 		}
 	}
-	return ""
+	return message.Text{}
 }
 
 // startPending reports whether a group is off on its owner, and should run.
@@ -168,11 +174,14 @@ func candidatesOf(s *pb.State, h *Holdings) []resources.Candidate {
 			MemoryMiB: percentOf(n.Facts.GetMemoryMib(), MemoryShare(s)), CommittedMiB: has.memory,
 			CPUs: percentOf(n.Facts.GetCpus(), s.Cluster.GetPlacement().GetCpuPercent()), CommittedCPUs: has.cpus, Groups: has.wanted,
 		}
-		if cand.Unfit = diskUnfit(n); draining(n) {
-			cand.Unfit = beingDrained
+		unfit := diskUnfit(n)
+		if draining(n) {
+			unfit = catalog.NodeBeingDrained.With()
 		}
+		cand.Unfit, cand.CodedUnfit = unfit.String(), unfit
 		if quarantined(n) {
-			cand.Last = inQuarantine
+			last := catalog.IsQuarantined.With()
+			cand.Last, cand.CodedLast = last.String(), last
 		}
 		for name, v := range s.Volumes {
 			// A paused volume is only waiting for its coordinator, so it is considered usable.

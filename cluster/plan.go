@@ -10,6 +10,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/resources"
 )
 
@@ -20,6 +23,8 @@ type Loss struct {
 	Why           string // why To was chosen, or why there is none
 	// Starts is true if the group will run on the new node. A stopped group only gets another owner.
 	Starts bool
+	// CodedWhy is Why with its code.
+	CodedWhy message.Text
 }
 
 // maxPlanned is the highest number of steps of a plan. Each step places at most maxAssigned groups.
@@ -55,14 +60,14 @@ func PlanLoss(s *pb.State, lost []uint64, now time.Time) ([]Loss, error) {
 		}
 	}
 	if alive == 0 {
-		return nil, fmt.Errorf("no node would be left")
+		return nil, catalog.NoNodeLeft.Err()
 	}
 	for _, id := range lost {
 		switch n := d.s.Nodes[id]; {
 		case n == nil:
-			return nil, fmt.Errorf("there is no node %d", id)
+			return nil, catalog.NodeUnknown.Err(id)
 		case n.State != pb.NodeState_NODE_STATE_UP:
-			return nil, fmt.Errorf("%s is already down: the plan can only contain nodes that are up", n.Name)
+			return nil, catalog.PlanWithDownNode.Err(n.Name)
 		}
 	}
 	p := planned{
@@ -71,8 +76,12 @@ func PlanLoss(s *pb.State, lost []uint64, now time.Time) ([]Loss, error) {
 	}
 	for _, id := range lost {
 		n := d.s.Nodes[id]
+		reason := catalog.IsLost.With()
 		p.must(&pb.Command{
-			Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: id, Epoch: n.Epoch, Fencer: alive, Reason: "it is lost", SaidStopped: true}},
+			Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{
+				Node: id, Epoch: n.Epoch, Fencer: alive, Reason: reason.String(),
+				CodedReason: messagepb.Of(reason), SaidStopped: true,
+			}},
 		})
 	}
 	out := p.volumes()
@@ -132,7 +141,8 @@ func (p *planned) volumes() []Loss {
 	var out []Loss
 	for _, cmd := range p.c.reassignVolumes(p.in) {
 		k := cmd.GetVolumeAssign()
-		out = append(out, Loss{Volume: k.Name, From: p.d.s.Volumes[k.Name].Coordinator, To: k.To, Why: k.Reason})
+		why := k.CodedReason.Text(k.Reason)
+		out = append(out, Loss{Volume: k.Name, From: p.d.s.Volumes[k.Name].Coordinator, To: k.To, Why: why.String(), CodedWhy: why})
 		p.must(cmd)
 	}
 	return out
@@ -148,9 +158,11 @@ func (p *planned) groups() []Loss {
 		for _, cmd := range cmds {
 			k := cmd.GetGroupAssign()
 			g := p.d.s.Groups[k.Name]
-			l := Loss{Group: k.Name, From: g.Owner, To: k.To, Why: k.Reason}
+			why := k.CodedReason.Text(k.Reason)
+			l := Loss{Group: k.Name, From: g.Owner, To: k.To, Why: why.String(), CodedWhy: why}
 			if res := p.do(cmd); res.Code != pb.Code_CODE_OK {
-				l.To, l.Why = 0, res.Message
+				why := res.CodedMessage.Text(res.Message)
+				l.To, l.Why, l.CodedWhy = 0, why.String(), why
 			}
 			l.Starts = g.Desire == pb.Desire_DESIRE_STARTED || g.Type == TypeCluster
 			out = append(out, l)
@@ -166,11 +178,11 @@ func (p *planned) left(lost []uint64) []Loss {
 		if !slices.Contains(lost, g.Owner) {
 			continue
 		}
-		why := "the cluster is disarmed"
+		why := catalog.BecauseDisarmed.With()
 		if disarmed(p.d.s) == nil {
-			why = (placing{s: p.d.s, wallMS: p.in.WallMS}).placed(g, needNow(g), candidatesOf(p.d.s, p.d.holdings)).Explain()
+			why = (placing{s: p.d.s, wallMS: p.in.WallMS}).placed(g, needNow(g), candidatesOf(p.d.s, p.d.holdings)).CodedExplain()
 		}
-		out = append(out, Loss{Group: g.Name, From: g.Owner, Why: why, Starts: g.Desire == pb.Desire_DESIRE_STARTED})
+		out = append(out, Loss{Group: g.Name, From: g.Owner, Why: why.String(), CodedWhy: why, Starts: g.Desire == pb.Desire_DESIRE_STARTED})
 	}
 	return out
 }
@@ -184,7 +196,8 @@ func ExplainGroup(s *pb.State, g *pb.Group, now time.Time) resources.Placement {
 			set[i].Give(needOf(g))
 		}
 		if set[i].Unfit == "" && g.Type == TypeCluster {
-			set[i].Unfit = addressUnfit(s, g, set[i].ID)
+			unfit := addressUnfit(s, g, set[i].ID)
+			set[i].Unfit, set[i].CodedUnfit = unfit.String(), unfit
 		}
 	}
 	return (placing{s: s, wallMS: now.UnixMilli()}).placed(g, needOf(g), set)

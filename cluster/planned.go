@@ -2,6 +2,7 @@ package cluster
 
 import (
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // Planned actions are reported as info events, so that routine maintenance sends no notifications. This affects only what is
@@ -33,25 +34,25 @@ func stoppedAsPlanned(n *pb.Node) bool { return n.GetFence().GetPlanned() }
 // reportDown adds the event that a node went down, and begins the record of its failover unless the stop was planned.
 func (d *Database) reportDown(c *pb.Command, n *pb.Node, k *pb.NodeDown) {
 	if !stopIsPlanned(d.s, n, k) {
-		d.event(c, Error, "node-down", n.Name, "node %s is down: %s", n.Name, k.Reason)
+		d.event(c, n.Name, catalog.NodeDown.With(n.Name, k.CodedReason.Text(k.Reason)))
 		d.recordLoss(c, n, k)
 		return
 	}
-	n.Fence.Planned, n.Fence.Reason = true, ReasonDrainedStop
+	reason := catalog.StoppedAfterDrain.With()
+	n.Fence.Planned, n.Fence.Reason, n.Fence.CodedReason = true, reason.String(), d.coded(reason)
 	if n.Leaving {
-		n.Fence.Reason = "it stopped in order to leave the cluster"
+		n.Fence.Reason, n.Fence.CodedReason = d.split(catalog.StoppedInOrderToLeave.With())
 	}
-	d.event(c, Info, "node-stopped", n.Name, "node %s is offline as planned: %s", n.Name, n.Fence.Reason)
+	d.event(c, n.Name, catalog.NodeStopped.With(n.Name, n.Fence.CodedReason.Text(n.Fence.Reason)))
 }
 
 // reportUnmonitored adds the event that the clusterd of a node has become silent.
 func (d *Database) reportUnmonitored(c *pb.Command, n *pb.Node) {
 	if FormatOf(d.s) >= plannedFormat && n.Facts.GetStopping() {
-		d.event(c, Info, "node-unmonitored", n.Name, "clusterd on %s was stopped; its VMs keep running", n.Name)
+		d.event(c, n.Name, catalog.NodeUnmonitoredStopped.With(n.Name))
 		return
 	}
-	d.event(c, Warning, "node-unmonitored", n.Name,
-		"clusterd on %s does not answer; its VMs keep running, because noded renews the lease", n.Name)
+	d.event(c, n.Name, catalog.NodeUnmonitored.With(n.Name))
 }
 
 // The reasons of package csv for which a volume is paused whenever it is attached or gets another coordinator.

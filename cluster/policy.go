@@ -2,12 +2,13 @@ package cluster
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
 	"quorate/resources"
 )
@@ -85,15 +86,15 @@ func relationsOf(s *pb.State, name string) []relation {
 }
 
 // bars returns why a group must not run on a node, regardless of capacity, or an empty string.
-func (p placing) bars(g *pb.Group, node uint64) string {
+func (p placing) bars(g *pb.Group, node uint64) message.Text {
 	return p.barsBy(p.relations(g.Name), g, node)
 }
 
-func (p placing) barsBy(rules []relation, g *pb.Group, node uint64) string {
+func (p placing) barsBy(rules []relation, g *pb.Group, node uint64) message.Text {
 	if mutant.On("policy ignored") {
-		return ""
+		return message.Text{}
 	}
-	if why := notPossible(g, node); why != "" {
+	if why := notPossible(g, node); !why.IsZero() {
 		return why
 	}
 	for _, r := range rules {
@@ -101,33 +102,33 @@ func (p placing) barsBy(rules []relation, g *pb.Group, node uint64) string {
 		if together(r.rule) {
 			why = p.barsTogether(r, g, node)
 		}
-		if why != "" {
+		if !why.IsZero() {
 			return why
 		}
 	}
-	return ""
+	return message.Text{}
 }
 
 // barsBeside returns a text if a strict rule keeps a group apart from another one on the node.
-func (p placing) barsBeside(r relation, node uint64) string {
+func (p placing) barsBeside(r relation, node uint64) message.Text {
 	if r.rule.Kind != pb.AffinityKind_AFFINITY_KIND_APART || !r.rule.Hard {
-		return ""
+		return message.Text{}
 	}
 	for _, other := range r.others {
 		if p.at(other, node) {
-			return fmt.Sprintf("rule %s keeps it apart from %s", r.rule.Name, other.Name)
+			return catalog.RuleKeepsApart.With(r.rule.Name, other.Name)
 		}
 	}
-	return ""
+	return message.Text{}
 }
 
 // barsStart returns why a group that is about to start must not start on its owner. If two groups
 // that must be apart are both about to start there, the one with the higher priority may.
-func (p placing) barsStart(g *pb.Group) string {
+func (p placing) barsStart(g *pb.Group) message.Text {
 	if mutant.On("policy ignored") {
-		return ""
+		return message.Text{}
 	}
-	if why := cmp.Or(notPossible(g, g.Owner), p.barsApart(g)); why != "" || !startPending(g) {
+	if why := cmp.Or(notPossible(g, g.Owner), p.barsApart(g)); !why.IsZero() || !startPending(g) {
 		return why // a crashed group restarts on the same node, and follows the others afterwards
 	}
 	for _, r := range p.relations(g.Name) {
@@ -138,11 +139,11 @@ func (p placing) barsStart(g *pb.Group) string {
 			return p.barsTogether(r, g, g.Owner)
 		}
 	}
-	return ""
+	return message.Text{}
 }
 
 // barsApart is barsStart for rules that keep groups apart.
-func (p placing) barsApart(g *pb.Group) string {
+func (p placing) barsApart(g *pb.Group) message.Text {
 	for _, r := range p.relations(g.Name) {
 		if r.rule.Kind != pb.AffinityKind_AFFINITY_KIND_APART || !r.rule.Hard {
 			continue
@@ -150,11 +151,11 @@ func (p placing) barsApart(g *pb.Group) string {
 		for _, other := range r.others {
 			waits := startPending(other) && p.now[other.Name] == 0 && before(g, other)
 			if p.at(other, g.Owner) && !waits {
-				return fmt.Sprintf("rule %s keeps it apart from %s", r.rule.Name, other.Name)
+				return catalog.RuleKeepsApart.With(r.rule.Name, other.Name)
 			}
 		}
 	}
-	return ""
+	return message.Text{}
 }
 
 // before reports whether a group is handled before another.
@@ -169,7 +170,7 @@ func comparePriority(a, b *pb.Group) int {
 func PossibleOwners(s *pb.State, g *pb.Group) []*pb.Node {
 	var out []*pb.Node
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
-		if notPossible(g, id) == "" {
+		if notPossible(g, id).IsZero() {
 			out = append(out, s.Nodes[id])
 		}
 	}
@@ -181,7 +182,7 @@ func UnitsOf(s *pb.State, node uint64) []string {
 	var out []string
 	for _, g := range s.Groups {
 		for _, r := range g.Resources {
-			if unit := settingFor(r, resources.UseUnit); unit != "" && (g.Owner == node || notPossible(g, node) == "") {
+			if unit := settingFor(r, resources.UseUnit); unit != "" && (g.Owner == node || notPossible(g, node).IsZero()) {
 				out = append(out, unit)
 			}
 		}
@@ -191,16 +192,23 @@ func UnitsOf(s *pb.State, node uint64) []string {
 }
 
 // notPossible returns a text if a node is not a possible owner of a group.
-func notPossible(g *pb.Group, node uint64) string {
+func notPossible(g *pb.Group, node uint64) message.Text {
 	if possible := g.Policy.GetPossible(); len(possible) > 0 && !slices.Contains(possible, node) && !mutant.On("policy ignored") {
-		return "it is not a possible owner"
+		return catalog.NotAPossibleOwner.With()
 	}
-	return ""
+	return message.Text{}
 }
 
 // Barred returns why a group must not run on a node, by its policy and its rules, or an empty
 // string.
-func Barred(s *pb.State, g *pb.Group, node uint64) string { return placing{s: s}.bars(g, node) }
+func Barred(s *pb.State, g *pb.Group, node uint64) string {
+	return CodedBarred(s, g, node).String()
+}
+
+// CodedBarred is Barred for texts with codes.
+func CodedBarred(s *pb.State, g *pb.Group, node uint64) message.Text {
+	return placing{s: s}.bars(g, node)
+}
 
 // applyPolicy annotates the candidates for a group with the constraints and preferences of its policy and
 // rules. It changes set.
@@ -210,7 +218,8 @@ func (p placing) applyPolicy(g *pb.Group, set []resources.Candidate) {
 	if len(g.Resources) > 0 {
 		for i := range set {
 			if set[i].Up && set[i].Unfit == "" {
-				set[i].Unfit = roleLacks(p.s, g, set[i].ID)
+				unfit := roleLacks(p.s, g, set[i].ID)
+				set[i].Unfit, set[i].CodedUnfit = unfit.String(), unfit
 			}
 		}
 	}
@@ -221,7 +230,8 @@ func (p placing) applyPolicy(g *pb.Group, set []resources.Candidate) {
 	for i := range set {
 		c := &set[i]
 		if c.Unfit == "" {
-			c.Unfit = p.barsBy(rules, g, c.ID)
+			unfit := p.barsBy(rules, g, c.ID)
+			c.Unfit, c.CodedUnfit = unfit.String(), unfit
 		}
 		c.Rank = slices.Index(g.Policy.GetPreferred(), c.ID) + 1
 		c.Failed = p.failedAt(g, c.ID)

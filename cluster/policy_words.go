@@ -9,6 +9,8 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -22,7 +24,7 @@ var priorities = map[string]pb.Priority{
 func ParsePriority(word string) (pb.Priority, error) {
 	p, known := priorities[word]
 	if !known {
-		return 0, fmt.Errorf("%q is not a priority: choose high, medium, low or no-auto-start", word)
+		return 0, catalog.NoSuchPriority.Err(word)
 	}
 	return p, nil
 }
@@ -51,8 +53,7 @@ func ParseFailback(word string, p *pb.GroupPolicy) error {
 	a, err := strconv.ParseUint(from, 10, 8)
 	b, err2 := strconv.ParseUint(until, 10, 8)
 	if !is || err != nil || err2 != nil || a > 23 || b > 23 || a == b {
-		return fmt.Errorf("%q is not a failback setting: write never, at-once, or the hours of the day between which groups may go back (UTC), "+
-			"as in 22-6", word)
+		return catalog.FailbackInvalid.Err(word)
 	}
 	p.Failback, p.FailbackFrom, p.FailbackUntil = pb.Failback_FAILBACK_WINDOW, uint32(a), uint32(b)
 	return nil
@@ -84,6 +85,11 @@ func RulesOf(s *pb.State, group string) []string {
 // Broken returns how a rule is violated now, or an empty string. A rule that is not strict may be
 // violated at any time, if there is no other capacity.
 func Broken(s *pb.State, a *pb.Affinity) string {
+	return CodedBroken(s, a).String()
+}
+
+// CodedBroken is Broken for texts with codes.
+func CodedBroken(s *pb.State, a *pb.Affinity) message.Text {
 	at := map[uint64][]string{}
 	for _, name := range a.Groups {
 		if g := s.Groups[name]; g != nil && !isStopped(g) && s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP {
@@ -93,28 +99,33 @@ func Broken(s *pb.State, a *pb.Affinity) string {
 	ids := slices.Sorted(maps.Keys(at))
 	if a.Kind == pb.AffinityKind_AFFINITY_KIND_TOGETHER {
 		if len(ids) < 2 {
-			return ""
+			return message.Text{}
 		}
-		var where []string
+		var where []message.Text
 		for _, id := range ids {
-			where = append(where, fmt.Sprintf("%s on %s", strings.Join(at[id], ", "), nodeNamed(s, id)))
+			where = append(where, catalog.VMsOnNode.With(message.ListOf(at[id], ", "), nodeNamed(s, id)))
 		}
-		return strings.Join(where, ", ")
+		return message.Join(where, ", ")
 	}
 	for _, id := range ids {
 		if len(at[id]) > 1 {
-			return fmt.Sprintf("%s on %s", strings.Join(at[id], ", "), nodeNamed(s, id))
+			return catalog.VMsOnNode.With(message.ListOf(at[id], ", "), nodeNamed(s, id))
 		}
 	}
-	return ""
+	return message.Text{}
 }
 
 // Notes describes the constraints, other than placement, that affect where a group runs.
 func Notes(s *pb.State, g *pb.Group, now time.Time) []string {
-	var out []string
-	note := func(format string, a ...any) { out = append(out, fmt.Sprintf(format, a...)) }
-	if why := StartHeld(s, g); why != "" && g.Desire == pb.Desire_DESIRE_STARTED && g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE {
-		note("it cannot start on %s now: %s", nodeNamed(s, g.Owner), why)
+	return message.Strings(CodedNotes(s, g, now))
+}
+
+// CodedNotes is Notes for texts with codes.
+func CodedNotes(s *pb.State, g *pb.Group, now time.Time) []message.Text {
+	var out []message.Text
+	if why := CodedStartHeld(s, g); !why.IsZero() && g.Desire == pb.Desire_DESIRE_STARTED &&
+		g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE {
+		out = append(out, catalog.CannotStartOnNodeNow.With(nodeNamed(s, g.Owner), why))
 	}
 	if g.Type == TypeCluster {
 		return out
@@ -122,28 +133,28 @@ func Notes(s *pb.State, g *pb.Group, now time.Time) []string {
 	times, period, limited := FailoverLimit(s, g)
 	switch used := Failovers(s, g, now.UnixMilli()); {
 	case limited && used >= times:
-		note("it has failed over %s within %v, which is the limit: if it fails again, it stays where it is", resources.Often(used), period)
+		out = append(out, catalog.FailoverLimitReached.With(resources.CodedOften(used), period))
 	case limited && used > 0:
-		note("it has failed over %s within %v, and the limit is %d", resources.Often(used), period, times)
+		out = append(out, catalog.FailoversCounted.With(resources.CodedOften(used), period, times))
 	}
 	if failsBack(g) {
-		when := "when that node has been up for a minute and has capacity"
+		when := catalog.FailbackWhenReady.With()
 		if !FailbackOpen(g.Policy, now) {
-			when = fmt.Sprintf("between %d and %d o'clock UTC", g.Policy.FailbackFrom, g.Policy.FailbackUntil)
+			when = catalog.FailbackWindow.With(g.Policy.FailbackFrom, g.Policy.FailbackUntil)
 		}
 		var names []string
 		for _, id := range failbackTargets(g) {
 			names = append(names, nodeNamed(s, id))
 		}
 		if len(names) > 0 {
-			note("it has failed over, and will go back to %s %s", strings.Join(names, " or "), when)
+			out = append(out, catalog.WillFailBack.With(message.ListOf(names, " or "), when))
 		}
 	}
 	if rule, seat := (placing{s: s}).apartFromRule(g); rule != "" && runsIdle(s, g) {
-		note("it will follow other VMs to %s, by rule %s", nodeNamed(s, seat), rule)
+		out = append(out, catalog.WillFollowOthers.With(nodeNamed(s, seat), rule))
 	}
 	for _, r := range relationsOf(s, g.Name) {
-		note("rule %s: %s", r.rule.Name, DescribeAffinity(r.rule))
+		out = append(out, catalog.RuleSays.With(r.rule.Name, CodedDescribeAffinity(r.rule)))
 	}
 	return append(out, processorNotes(s, g)...)
 }

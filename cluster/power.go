@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -9,6 +8,9 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // maxPowerOptions is the highest number of options of a fence agent.
@@ -29,23 +31,22 @@ var (
 // agent accepts them.
 func CheckPowerSwitch(p *pb.PowerSwitch) error {
 	if !agentName.MatchString(p.GetAgent()) {
-		return fmt.Errorf("%q is not the name of a fence agent: the agents are in /usr/sbin, for example fence_ipmilan", p.GetAgent())
+		return catalog.FenceAgentInvalid.Err(p.GetAgent())
 	}
 	if p.TimeoutMs != 0 && (p.TimeoutMs < minPowerTimeout.Milliseconds() || p.TimeoutMs > maxPowerTimeout.Milliseconds()) {
-		return fmt.Errorf("the timeout of a fence agent is between %v and %v, not %v",
-			minPowerTimeout, maxPowerTimeout, time.Duration(p.TimeoutMs)*time.Millisecond)
+		return catalog.FenceTimeoutRange.Err(minPowerTimeout, maxPowerTimeout, time.Duration(p.TimeoutMs)*time.Millisecond)
 	}
 	if len(p.Options) > maxPowerOptions {
-		return fmt.Errorf("%d options are too many for a fence agent: the limit is %d", len(p.Options), maxPowerOptions)
+		return catalog.TooManyFenceOptions.Err(len(p.Options), maxPowerOptions)
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Options)) {
 		switch {
 		case !optionName.MatchString(name):
-			return fmt.Errorf("%q is not the name of an option of a fence agent: examples are ip and login_timeout", name)
+			return catalog.FenceOptionInvalid.Err(name)
 		case name == "action":
-			return fmt.Errorf("the option action cannot be set: the cluster sets it to on, off or status")
+			return catalog.FenceOptionAction.Err()
 		case strings.ContainsAny(p.Options[name], "\n\x00") || len(p.Options[name]) > 1024:
-			return fmt.Errorf("the value of the option %s must be one line of at most 1,024 bytes", name)
+			return catalog.FenceOptionTooLong.Err(name)
 		}
 	}
 	return nil
@@ -56,30 +57,30 @@ func (d *Database) powerSet(c *pb.Command, k *pb.PowerSet) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
 	case n == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	case k.Switch == nil && n.Power == nil:
-		return refuse(pb.Code_CODE_REFUSED, "no fence agent is set for %s", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.FenceAgentUnset.With(n.Name))
 	case k.Switch == nil:
 		n.Power = nil
-		d.event(c, Info, "fence-agent", n.Name, "the fence agent of %s was removed", n.Name)
+		d.event(c, n.Name, catalog.FenceAgentRemoved.With(n.Name))
 		return ok()
 	}
 	if err := CheckPowerSwitch(k.Switch); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	n.Power = k.Switch
 	if n.Fence != nil {
 		n.Fence.CutFailed = "" // that was a failure of the previous agent
 	}
-	d.event(c, Info, "fence-agent", n.Name, "%s will be switched off by %s, %s", n.Name, n.Power.Agent, whenCut(n.Power))
+	d.event(c, n.Name, catalog.FenceAgent.With(n.Name, n.Power.Agent, whenCut(n.Power)))
 	return ok()
 }
 
-func whenCut(p *pb.PowerSwitch) string {
+func whenCut(p *pb.PowerSwitch) message.Text {
 	if p.Always {
-		return "whenever it is declared dead"
+		return catalog.CutAlways.With()
 	}
-	return "if nothing else fences it"
+	return catalog.CutAsLastResort.With()
 }
 
 // powerCut fences a node now. A node that is up is marked as down.
@@ -87,35 +88,36 @@ func (d *Database) powerCut(c *pb.Command, k *pb.PowerCut) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
 	case n == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	case n.Epoch != k.Epoch:
-		return stale("node "+n.Name, n.Epoch, k.Epoch)
+		return stale(catalog.NamedNode.With(n.Name), n.Epoch, k.Epoch)
 	}
 	if n.State != pb.NodeState_NODE_STATE_DOWN {
 		fencer := otherUp(d.s, n.Id)
 		if fencer == 0 {
-			return refuse(pb.Code_CODE_REFUSED, "no other node is up to fence %s", n.Name)
+			return refuse(pb.Code_CODE_REFUSED, catalog.NoNodeToFence.With(n.Name))
 		}
-		if res := d.nodeDown(c, &pb.NodeDown{Node: n.Id, Epoch: n.Epoch, Fencer: fencer, Reason: k.Reason}); res.Code != pb.Code_CODE_OK {
+		if res := d.nodeDown(c,
+			&pb.NodeDown{Node: n.Id, Epoch: n.Epoch, Fencer: fencer, Reason: k.Reason, CodedReason: k.CodedReason}); res.Code != pb.Code_CODE_OK {
 			return res
 		}
 	}
 	if n.Power == nil {
 		return ok() // the node is fenced by key removal and lease expiry
 	}
-	d.requestPowerOff(c, n, k.Reason)
+	d.requestPowerOff(c, n, k.CodedReason.Text(k.Reason))
 	return ok()
 }
 
 // requestPowerOff has the fencer switch a node off, unless it is off or is being switched off.
 // After a failed attempt the request is repeated: the node does not come up before the next attempt
 // has ended.
-func (d *Database) requestPowerOff(c *pb.Command, n *pb.Node, reason string) {
+func (d *Database) requestPowerOff(c *pb.Command, n *pb.Node, reason message.Text) {
 	if n.Fence.CutMs != 0 && (n.Fence.CutFailed == "" || !powerOffPending(n)) {
 		return
 	}
 	n.Fence.CutMs, n.Fence.CutFailed = max(c.AtMs, 1), ""
-	d.event(c, Warning, "power-cut", n.Name, "%s is being switched off by %s: %s", n.Name, n.Power.Agent, reason)
+	d.event(c, n.Name, catalog.PowerCut.With(n.Name, n.Power.Agent, reason))
 }
 
 // powerFailed records that an attempt to switch a node off, or on again, has failed.
@@ -125,11 +127,11 @@ func (d *Database) powerFailed(c *pb.Command, k *pb.PowerFailed) *pb.Result {
 	case no != nil:
 		return no
 	case k.Why == "":
-		return refuse(pb.Code_CODE_INVALID, "the command does not say why %s could not be switched", n.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.PowerFailureWithoutReason.With(n.Name))
 	}
 	if n.Fence.CutFailed != k.Why {
 		n.Fence.CutFailed = k.Why
-		d.event(c, Error, "fence-agent-failed", n.Name, "%s %s", n.Name, k.Why)
+		d.event(c, n.Name, catalog.FenceAgentFailed.With(n.Name, k.CodedWhy.Text(k.Why)))
 	}
 	return ok()
 }
@@ -144,7 +146,7 @@ func (d *Database) powerRestored(c *pb.Command, k *pb.PowerRestored) *pb.Result 
 		return ok()
 	}
 	n.Fence.RestoredMs, n.Fence.CutFailed = max(c.AtMs, 1), ""
-	d.event(c, Info, "power-restored", n.Name, "%s was switched on again", n.Name)
+	d.event(c, n.Name, catalog.PowerRestored.With(n.Name))
 	return ok()
 }
 
@@ -183,8 +185,9 @@ func (c *Controller) powerOffUnfenced(in Input, n *pb.Node) []*pb.Command {
 	if n.Power == nil || n.Fence.CutMs != 0 || !in.Now.After(c.LeaseEnd(in, n.Id).Add(c.profile.PathLost)) {
 		return nil
 	}
+	reason := catalog.LeaseExpiredLongAgo.With()
 	return []*pb.Command{{Kind: &pb.Command_PowerCut{PowerCut: &pb.PowerCut{
-		Node: n.Id, Epoch: n.Epoch, Reason: "its lease expired long ago, and it is not fenced yet",
+		Node: n.Id, Epoch: n.Epoch, Reason: reason.String(), CodedReason: messagepb.Of(reason),
 	}}}}
 }
 

@@ -2,12 +2,13 @@ package cluster
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/migration"
 )
 
@@ -101,11 +102,10 @@ func cannotRun(g *pb.Group, n *pb.Node, format uint32) string {
 
 // processorNotes returns the nodes to which a running VM cannot move because of its CPU
 // model.
-func processorNotes(s *pb.State, g *pb.Group) (out []string) {
+func processorNotes(s *pb.State, g *pb.Group) (out []message.Text) {
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 		if lacks := CannotRun(g, s.Nodes[id]); id != g.Owner && lacks != "" {
-			out = append(out, fmt.Sprintf("it runs with the CPU model %s, and %s: it cannot move there until it is stopped and started",
-				g.Status.CpuModel, lacks))
+			out = append(out, catalog.CPUModelPreventsMove.With(g.Status.CpuModel, lacks))
 		}
 	}
 	return out
@@ -114,11 +114,11 @@ func processorNotes(s *pb.State, g *pb.Group) (out []string) {
 // setCPU changes the CPU model of the cluster. It does not check whether the model exists:
 // versions know different models, and replicas must not differ.
 func (d *Database) setCPU(c *pb.Command, model string) *pb.Result {
-	if err := CheckName("CPU model", model); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	if err := CodedCheckName(catalog.NounCPUModel.With(), model); err != nil {
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	was := CPUSetting(d.s)
 	d.s.Cluster.CpuModel = model
-	d.event(c, Info, "cluster-set", d.s.Cluster.Name, "VMs get the CPU model %s when they start, it was %s", model, was)
+	d.event(c, d.s.Cluster.Name, catalog.ClusterSetCPUModel.With(model, was))
 	return ok()
 }

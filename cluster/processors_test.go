@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 )
 
 // TestClusterHasACPUModel checks the default CPU model and changing it.
@@ -97,7 +98,7 @@ func TestStartedCPUModelIsReported(t *testing.T) {
 	g := &pb.Group{Name: "sql", Epoch: 3}
 	l := Local{Node: 1, Machines: map[string]LocalMachine{"sql": {Running: true, CPUModel: "EPYC", CPUFrom: CPUFromCluster}}}
 	online := pb.GroupState_GROUP_STATE_ONLINE
-	out := report(l, g, online, "")
+	out := report(l, g, online, message.Text{})
 	if len(out) != 1 {
 		t.Fatalf("actions = %v, want one report", out)
 	}
@@ -105,11 +106,11 @@ func TestStartedCPUModelIsReported(t *testing.T) {
 	if g.Status.CpuModel != "EPYC" || g.Status.CpuFrom != CPUFromCluster {
 		t.Fatalf("reported status = %v, want the CPU model EPYC from the cluster", g.Status)
 	}
-	if out := report(l, g, online, ""); len(out) != 0 {
+	if out := report(l, g, online, message.Text{}); len(out) != 0 {
 		t.Fatalf("the same CPU model is reported twice: %v", out)
 	}
 	l.Machines["sql"] = LocalMachine{Running: true, CPUModel: "host"}
-	if out := report(l, g, online, ""); len(out) != 1 {
+	if out := report(l, g, online, message.Text{}); len(out) != 1 {
 		t.Fatal("a changed CPU model is not reported")
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"quorate/internal/catalog"
 )
 
 // Profile is a named set of timings. They depend on each other, and are checked as a whole.
@@ -55,7 +57,7 @@ func ProfileNamed(name string) (Profile, error) {
 			return p, nil
 		}
 	}
-	return Profile{}, fmt.Errorf("there is no profile %q: choose normal, fast or wan", name)
+	return Profile{}, catalog.NoSuchProfile.Err(name)
 }
 
 // Validate checks the timings against each other, and names every fault.

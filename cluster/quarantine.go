@@ -1,14 +1,13 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // A node that is declared dead repeatedly is quarantined. Otherwise VMs would move to it each
@@ -58,13 +57,10 @@ func (d *Database) recordNodeFailure(c *pb.Command, n *pb.Node) {
 		n.QuarantinedMs = max(c.AtMs, 1) // the quarantine period restarts
 	case len(n.LostMs) < quarantineLosses || len(d.s.Nodes) == 1:
 	case len(others) >= max(len(d.s.Nodes)/quarantineShare, 1):
-		d.event(c, Warning, "node-not-quarantined", n.Name, "%s was declared dead %d times within an hour, but is not quarantined: %s already "+
-			"is, and a cluster of %d nodes quarantines no more at a time", n.Name, quarantineLosses, strings.Join(others, ", "), len(d.s.Nodes))
+		d.event(c, n.Name, catalog.NodeNotQuarantined.With(n.Name, quarantineLosses, message.ListOf(others, ", "), len(d.s.Nodes)))
 	default:
 		n.QuarantinedMs = max(c.AtMs, 1)
-		d.event(c, Warning, "node-quarantined", n.Name, "%s is quarantined, because it was declared dead %d times within an hour: "+
-			"for another hour it gets only VMs that no other node can run. End the quarantine earlier with `clusterctl node quarantine clear %s`",
-			n.Name, quarantineLosses, shell.Quote(n.Name))
+		d.event(c, n.Name, catalog.NodeQuarantined.With(n.Name, quarantineLosses))
 	}
 }
 
@@ -74,18 +70,18 @@ func (d *Database) quarantineEnd(c *pb.Command, k *pb.QuarantineEnd) *pb.Result 
 	n := d.s.Nodes[k.Node]
 	switch {
 	case n == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	case k.SinceMs != 0 && k.SinceMs != n.QuarantinedMs:
-		return refuse(pb.Code_CODE_STALE, "the quarantine of %s has changed meanwhile", n.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.QuarantineChanged.With(n.Name))
 	case !quarantined(n):
-		return refuse(pb.Code_CODE_REFUSED, "%s is not quarantined", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NotQuarantined.With(n.Name))
 	}
 	n.QuarantinedMs, n.LostMs = 0, nil
-	how := "by an administrator"
+	how := catalog.ByAnAdministrator.With()
 	if k.SinceMs != 0 {
-		how = "because it was not declared dead again for an hour"
+		how = catalog.BecauseStableForAnHour.With()
 	}
-	d.event(c, Info, "node-quarantine-over", n.Name, "the quarantine of %s has ended, %s: it is used like any other node", n.Name, how)
+	d.event(c, n.Name, catalog.NodeQuarantineOver.With(n.Name, how))
 	return ok()
 }
 
@@ -109,8 +105,7 @@ func (d *Database) refuseQuarantined(to, from uint64) *pb.Result {
 	}
 	for id, o := range d.s.Nodes {
 		if id != to && id != from && accepting(o) && !quarantined(o) {
-			return refuse(pb.Code_CODE_REFUSED, "%s is quarantined, because it was declared dead %d times within an hour: "+
-				"choose another node, or end the quarantine with `clusterctl node quarantine clear %s`", n.Name, quarantineLosses, shell.Quote(n.Name))
+			return refuse(pb.Code_CODE_REFUSED, catalog.TargetQuarantined.With(n.Name, quarantineLosses))
 		}
 	}
 	return nil
@@ -125,7 +120,7 @@ func takeoverPending(s *pb.State, h *Holdings, n *pb.Node, wallMS int64) bool {
 	with := placing{s: s, now: map[string]uint64{}, wallMS: wallMS}
 	nodes := candidatesOf(s, h)
 	for _, g := range h.of(n.Id).groups {
-		if g.Owner == n.Id && with.needsOwnerBecause(g) != "" && with.placed(g, needNow(g), slices.Clone(nodes)).Node != 0 {
+		if g.Owner == n.Id && !with.needsOwnerBecause(g).IsZero() && with.placed(g, needNow(g), slices.Clone(nodes)).Node != 0 {
 			return true
 		}
 	}
@@ -135,8 +130,14 @@ func takeoverPending(s *pb.State, h *Holdings, n *pb.Node, wallMS int64) bool {
 // Quarantine returns the end of a node's quarantine, in ms since 1970, and its reason. The time is 0 if the
 // node is not quarantined.
 func Quarantine(n *pb.Node) (untilMS int64, why string) {
+	untilMS, codedWhy := CodedQuarantine(n)
+	return untilMS, codedWhy.String()
+}
+
+// CodedQuarantine is Quarantine for texts with codes.
+func CodedQuarantine(n *pb.Node) (untilMS int64, why message.Text) {
 	if !quarantined(n) {
-		return 0, ""
+		return 0, message.Text{}
 	}
-	return n.QuarantinedMs + QuarantineFor.Milliseconds(), fmt.Sprintf("it was declared dead %d times within an hour", quarantineLosses)
+	return n.QuarantinedMs + QuarantineFor.Milliseconds(), catalog.DeclaredDeadRepeatedly.With(quarantineLosses)
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
 )
 
 // Schedules and standby replicas keep the name of a VM that leaves the cluster, since it may return: by `vm
@@ -58,7 +58,7 @@ func (d *Database) addToSchedules(c *pb.Command, g *pb.Group, uuid string) {
 			doubtful = b
 		default:
 			endException(b, g.Name)
-			d.event(c, Info, "backup-schedule-set", b.Name, "the schedule %s no longer leaves out %s: that was another VM", b.Name, g.Name)
+			d.event(c, b.Name, catalog.BackupScheduleSetExceptionDropped.With(b.Name, g.Name))
 		}
 		for _, former := range slices.Sorted(maps.Keys(b.Removed)) {
 			if strings.EqualFold(b.Removed[former], uuid) {
@@ -71,7 +71,6 @@ func (d *Database) addToSchedules(c *pb.Command, g *pb.Group, uuid string) {
 		b.Machines, b.Except = slices.Compact(slices.Sorted(slices.Values(b.Machines))), slices.Compact(slices.Sorted(slices.Values(b.Except)))
 	}
 	if doubtful != nil && !isScheduled(d.s, g.Name) {
-		d.event(c, Warning, "backup-unscheduled", g.Name, "%s gets no backups, because the schedule %s leaves out that name. If another "+
-			"machine was meant, change --except with `clusterctl backup schedule --name %s`", g.Name, doubtful.Name, shell.Quote(doubtful.Name))
+		d.event(c, g.Name, catalog.BackupUnscheduledExcluded.With(g.Name, doubtful.Name))
 	}
 }

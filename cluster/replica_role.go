@@ -7,7 +7,8 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // A replicated VM has a record in both clusters. It may run only in the primary cluster, and only an operator
@@ -51,18 +52,17 @@ func IsReplicaTarget(target string) bool { return strings.HasPrefix(target, repl
 func Sends(r *pb.Replica) bool { return r.GetRole() == primary || r.GetRole() == leaving }
 
 // replicaHolds returns why a VM may not start in this cluster, or an empty string.
-func replicaHolds(s *pb.State, name string) string {
+func replicaHolds(s *pb.State, name string) message.Text {
 	r := s.Replicas[name]
 	switch p := s.Peers[r.GetPeer()]; {
 	case r.GetRole() == standby:
-		return "it belongs to the cluster " + r.Peer + " now: bring it here with `clusterctl replica failover " + shell.Quote(name) + "`"
+		return catalog.BelongsToPeerNow.With(r.Peer, name)
 	case r.GetRole() == leaving:
-		return "it is being handed over to the cluster " + r.Peer
+		return catalog.BeingHandedOver.With(r.Peer)
 	case r.GetRole() == primary && p.GetUnconfirmed() != 0 && p.Unconfirmed != r.Decided:
-		return "this cluster was down, and " + r.Peer + " has not yet said whether it runs the VM: if you know that it does not, " +
-			"run `clusterctl replica peer confirm " + shell.Quote(r.Peer) + "`"
+		return catalog.PeerHasNotConfirmed.With(r.Peer)
 	}
-	return ""
+	return message.Text{}
 }
 
 // Standings returns the statuses that a cluster reports to a peer for the VMs that they share, sorted by

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // replicaYieldsAfter is how long a transfer to a peer may hold up a backup. Most transfers have ended by then, but the first one of a
@@ -33,8 +34,8 @@ func replicaYields(s *pb.State, l Local, groups []*pb.Group) (out []Action) {
 func (d *Database) replicaYield(k *pb.ReplicaYield) *pb.Result {
 	g := d.s.Groups[k.Machine]
 	if a := g.GetBackups().GetAttempt(); a == nil || a.Id != k.Attempt || !IsReplicaTarget(a.Target) {
-		return refuse(pb.Code_CODE_STALE, "attempt %d to replicate %s has ended", k.Attempt, k.Machine)
+		return refuse(pb.Code_CODE_STALE, catalog.ReplicationAttemptEnded.With(k.Attempt, k.Machine))
 	}
-	interruptBackup(g, "a backup comes first")
+	d.interruptBackup(g, catalog.BackupComesFirst.With())
 	return ok()
 }

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -10,6 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
 	"quorate/resources"
 )
@@ -43,7 +44,7 @@ var PlacementFields = []string{"memory", "processors", "reserve", "refuse"}
 func (d *Database) placementSet(c *pb.Command, k *pb.PlacementSet) *pb.Result {
 	want, next := k.Settings, &pb.PlacementSettings{}
 	if want == nil || len(k.Fields) == 0 {
-		return refuse(pb.Code_CODE_INVALID, "no placement setting was given")
+		return refuse(pb.Code_CODE_INVALID, catalog.PlacementSettingMissing.With())
 	}
 	proto.Merge(next, d.s.Cluster.Placement)
 	for _, f := range k.Fields {
@@ -57,19 +58,19 @@ func (d *Database) placementSet(c *pb.Command, k *pb.PlacementSet) *pb.Result {
 		case "refuse":
 			next.Refuse = want.Refuse
 		default:
-			return refuse(pb.Code_CODE_INVALID, "there is no placement setting %q: the settings are %s", f, strings.Join(PlacementFields, ", "))
+			return refuse(pb.Code_CODE_INVALID, catalog.NoSuchPlacementSetting.With(f, message.ListOf(PlacementFields, ", ")))
 		}
 	}
 	switch {
 	case next.MemoryPercent > maxShare || next.CpuPercent > maxShare:
-		return refuse(pb.Code_CODE_INVALID, "VMs can get at most %d %% of a node", maxShare)
+		return refuse(pb.Code_CODE_INVALID, catalog.ShareTooLarge.With(maxShare))
 	case next.Reserve > maxReserve:
-		return refuse(pb.Code_CODE_INVALID, "the reserve can be for the loss of at most %d nodes, not %d", maxReserve, next.Reserve)
+		return refuse(pb.Code_CODE_INVALID, catalog.ReserveTooLarge.With(maxReserve, next.Reserve))
 	case next.Refuse && next.Reserve == 0:
-		return refuse(pb.Code_CODE_INVALID, "starts can be refused only with a reserve: set one first with --reserve")
+		return refuse(pb.Code_CODE_INVALID, catalog.RefusalNeedsReserve.With())
 	}
 	d.s.Cluster.Placement = next
-	d.event(c, Info, "placement-set", d.s.Cluster.Name, "the placement settings were changed: %s", strings.Join(k.Fields, ", "))
+	d.event(c, d.s.Cluster.Name, catalog.PlacementSet.With(message.ListOf(k.Fields, ", ")))
 	return ok()
 }
 
@@ -77,50 +78,55 @@ func (d *Database) placementSet(c *pb.Command, k *pb.PlacementSet) *pb.Result {
 // one.
 func (d *Database) roomReport(c *pb.Command, k *pb.RoomReport) *pb.Result {
 	if len(k.Shortages) > maxShortages {
-		return refuse(pb.Code_CODE_INVALID, "%d shortages are too many to record", len(k.Shortages))
+		return refuse(pb.Code_CODE_INVALID, catalog.TooManyShortages.With(len(k.Shortages)))
 	}
 	had := map[string]bool{}
 	for _, x := range d.s.Cluster.Shortages {
-		had[nodeNames(d.s, x.Lost)] = true
+		had[nodeNames(d.s, x.Lost).String()] = true
 	}
 	for _, x := range k.Shortages {
-		if !had[nodeNames(d.s, x.Lost)] {
-			d.event(c, d.warningUnlessPlanned(anyInMaintenance(d.s)), "room-short", d.s.Cluster.Name, "%s", DescribeShortage(d.s, x))
+		if !had[nodeNames(d.s, x.Lost).String()] {
+			d.eventAt(c, d.warningUnlessPlanned(anyInMaintenance(d.s)), d.s.Cluster.Name, catalog.RoomShort.With(CodedDescribeShortage(d.s, x)))
 		}
 	}
 	if len(k.Shortages) == 0 && len(had) > 0 {
-		d.event(c, Info, "room-kept", d.s.Cluster.Name, "there is enough spare capacity again to survive the loss of %s", reserveWords(d.s))
+		d.event(c, d.s.Cluster.Name, catalog.RoomKept.With(reserveWords(d.s)))
 	}
 	d.s.Cluster.Shortages = k.Shortages
 	return ok()
 }
 
-func reserveWords(s *pb.State) string {
+func reserveWords(s *pb.State) message.Text {
 	if n := s.Cluster.GetPlacement().GetReserve(); n > 1 {
-		return fmt.Sprintf("any %d nodes", n)
+		return catalog.AnyNodes.With(n)
 	}
-	return "any node"
+	return catalog.AnyNode.With()
 }
 
 // nodeNames returns the names of nodes in one line.
-func nodeNames(s *pb.State, ids []uint64) string {
+func nodeNames(s *pb.State, ids []uint64) message.Text {
 	var out []string
 	for _, id := range ids {
 		out = append(out, nodeNamed(s, id))
 	}
-	return strings.Join(out, " and ")
+	return message.Plain(strings.Join(out, " and "))
 }
 
 // DescribeShortage describes which groups could not start after the node failure of a shortage.
 func DescribeShortage(s *pb.State, x *pb.Shortage) string {
-	names := strings.Join(x.Groups, ", ")
+	return CodedDescribeShortage(s, x).String()
+}
+
+// CodedDescribeShortage is DescribeShortage for texts with codes.
+func CodedDescribeShortage(s *pb.State, x *pb.Shortage) message.Text {
+	names := catalog.VMName.With(message.ListOf(x.Groups, ", "))
 	if more := int(x.Count) - len(x.Groups); more > 0 {
-		names += fmt.Sprintf(" and %d more", more)
+		names = message.Concat(names, catalog.AndMore.With(more))
 	}
 	if len(x.Lost) == 0 {
-		return fmt.Sprintf("there is no capacity for %s (%d MiB) of a lost node", names, x.MemoryMib)
+		return catalog.NoCapacityAfterLoss.With(names, x.MemoryMib)
 	}
-	return fmt.Sprintf("if %s failed, there would be no capacity for %s (%d MiB)", nodeNames(s, x.Lost), names, x.MemoryMib)
+	return catalog.NoCapacityIfFailed.With(nodeNames(s, x.Lost), names, x.MemoryMib)
 }
 
 // refuseRoom refuses a start that would use the reserve.
@@ -130,8 +136,7 @@ func (d *Database) refuseRoom(g *pb.Group) *pb.Result {
 		return nil
 	}
 	if short := Shortages(d.s, d.holdings, g, 0); len(short) > 0 {
-		return refuse(pb.Code_CODE_REFUSED, "%s cannot start, because it would use the reserve for the loss of %s: %s. "+
-			"See `clusterctl placement show`", g.Name, reserveWords(d.s), DescribeShortage(d.s, short[0]))
+		return refuse(pb.Code_CODE_REFUSED, catalog.StartUsesReserve.With(g.Name, reserveWords(d.s), CodedDescribeShortage(d.s, short[0])))
 	}
 	return nil
 }

@@ -2,13 +2,12 @@ package cluster
 
 import (
 	"slices"
-	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/resources"
 )
 
@@ -49,6 +48,10 @@ type LocalRole struct {
 	// Detail is a status message for operators.
 	Detail    string
 	Resources []*pb.ResourceStatus
+	// CodedDetail is Detail with its code.
+	CodedDetail message.Text
+	// CodedEnded is Ended with its code.
+	CodedEnded message.Text
 }
 
 // ResourceOf converts a resource to the type of package resources, and applies the defaults of its policy.
@@ -92,7 +95,7 @@ func roleActions(s *pb.State, l Local, g *pb.Group, moves *migrationPlanner) []A
 	if r.Off {
 		if st := g.Status; st.GetEpoch() == g.Epoch && st.State != pb.GroupState_GROUP_STATE_OFFLINE &&
 			st.State != pb.GroupState_GROUP_STATE_FAILED {
-			if out := report(l, g, st.State, st.Detail); len(out) > 0 {
+			if out := report(l, g, st.State, st.CodedDetail.Text(st.Detail)); len(out) > 0 {
 				return out
 			}
 		}
@@ -101,9 +104,9 @@ func roleActions(s *pb.State, l Local, g *pb.Group, moves *migrationPlanner) []A
 	stop := StopMachine{Group: g.Name, Hard: g.HardStop}
 	switch mig := g.Migration; {
 	case mig.GetCancel():
-		return []Action{endMove(g, "it was cancelled")}
+		return []Action{endMove(g, catalog.WasCancelled.With())}
 	case mig != nil && mig.Begun && here:
-		return append(report(l, g, pb.GroupState_GROUP_STATE_STOPPING, "it is moving to "+nodeNamed(s, mig.To)), stop)
+		return append(report(l, g, pb.GroupState_GROUP_STATE_STOPPING, catalog.MovingToNode.With(nodeNamed(s, mig.To))), stop)
 	case mig != nil && mig.Begun:
 		return []Action{
 			Report{
@@ -117,21 +120,21 @@ func roleActions(s *pb.State, l Local, g *pb.Group, moves *migrationPlanner) []A
 	case g.Desire != pb.Desire_DESIRE_STARTED && r.Ended != "":
 		return []Action{stop} // the group has already stopped, and this action acknowledges that
 	case g.Desire != pb.Desire_DESIRE_STARTED:
-		return append(report(l, g, pb.GroupState_GROUP_STATE_STOPPING, r.Detail), stop)
+		return append(report(l, g, pb.GroupState_GROUP_STATE_STOPPING, r.CodedDetail.Or(r.Detail)), stop)
 	case r.Ended != "":
-		return report(l, g, pb.GroupState_GROUP_STATE_FAILED, r.Ended)
+		return report(l, g, pb.GroupState_GROUP_STATE_FAILED, r.CodedEnded.Or(r.Ended))
 	case !r.Led && l.Lease:
 		return []Action{StartMachine{Group: g.Name, Epoch: g.Epoch, NodeEpoch: l.KeeperEpoch}}
 	case !r.Settled && (g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE || g.Status.Epoch != g.Epoch):
-		return report(l, g, pb.GroupState_GROUP_STATE_STARTING, r.Detail)
+		return report(l, g, pb.GroupState_GROUP_STATE_STARTING, r.CodedDetail.Or(r.Detail))
 	}
 	if len(r.Resources) > 0 && !slices.ContainsFunc(r.Resources, func(p *pb.ResourceStatus) bool {
 		return p.State != string(resources.Offline) && p.State != string(resources.Failed)
 	}) {
 		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED,
-			"none of its resources runs: see `clusterctl resource list "+shell.Quote(g.Name)+"`")
+			catalog.NoResourceRuns.With(g.Name))
 	}
-	out := report(l, g, pb.GroupState_GROUP_STATE_ONLINE, r.Detail)
+	out := report(l, g, pb.GroupState_GROUP_STATE_ONLINE, r.CodedDetail.Or(r.Detail))
 	if mig := g.Migration; mig != nil && len(out) == 0 {
 		out = append(out, moves.move(g)...)
 	}
@@ -140,7 +143,7 @@ func roleActions(s *pb.State, l Local, g *pb.Group, moves *migrationPlanner) []A
 
 // sameResources reports whether two reports have the same resources in the same states.
 func sameResources(a, b []*pb.ResourceStatus) bool {
-	return slices.EqualFunc(a, b, func(x, y *pb.ResourceStatus) bool { return proto.Equal(x, y) })
+	return slices.EqualFunc(a, b, func(x, y *pb.ResourceStatus) bool { return messagepb.EqualWithoutCodes(x, y) })
 }
 
 // roleAddresses returns the addresses of the groups of resources that a node owns.
@@ -162,15 +165,20 @@ func roleAddresses(h *Holdings, node uint64) map[string]bool {
 // AddressLost returns why an address cannot be on a node, or an empty string: the node is not on
 // its network, or the network has lost the node.
 func AddressLost(s *pb.State, address string, node uint64) string {
+	return CodedAddressLost(s, address, node).String()
+}
+
+// CodedAddressLost is AddressLost for texts with codes.
+func CodedAddressLost(s *pb.State, address string, node uint64) message.Text {
 	return addressUnreachable(s, &pb.Group{Address: address}, node)
 }
 
 // roleLacks returns why a node cannot run a group of resources, or an empty string: it lacks a network for
 // the group's addresses, or a path to its LUN.
-func roleLacks(s *pb.State, g *pb.Group, node uint64) string {
+func roleLacks(s *pb.State, g *pb.Group, node uint64) message.Text {
 	for _, r := range g.Resources {
 		if ip := settingFor(r, resources.UseAddress); ip != "" {
-			if why := AddressLost(s, ip, node); why != "" {
+			if why := CodedAddressLost(s, ip, node); !why.IsZero() {
 				return why
 			}
 		}
@@ -193,7 +201,7 @@ func (d *Database) resourcesSeen(c *pb.Command, g *pb.Group, old *pb.GroupStatus
 	}
 	if len(g.Status.Resources) == 0 {
 		for _, r := range old.GetResources() {
-			next := &pb.ResourceStatus{Name: r.Name, State: string(resources.Offline), Fault: r.Fault}
+			next := &pb.ResourceStatus{Name: r.Name, State: string(resources.Offline), Fault: r.Fault, CodedFault: r.CodedFault}
 			if old.Epoch == g.Status.Epoch {
 				next.FailedMs = r.FailedMs
 			}
@@ -212,16 +220,14 @@ func (d *Database) resourcesSeen(c *pb.Command, g *pb.Group, old *pb.GroupStatus
 		runs := r.State == string(resources.Online)
 		switch at := last(r); {
 		case at != 0 && at != last(before) && runs:
-			d.event(c, Warning, "resource-failed", g.Name, "%s of %s failed on %s, and was started again there: %s",
-				r.Name, g.Name, d.nodeName(g.Owner), r.Fault)
+			d.event(c, g.Name, catalog.ResourceFailedRestarted.With(r.Name, g.Name, d.nodeName(g.Owner), r.CodedFault.Text(r.Fault)))
 		case at != 0 && at != last(before):
-			d.event(c, Warning, "resource-failed", g.Name, "%s of %s failed on %s: %s", r.Name, g.Name, d.nodeName(g.Owner), r.Fault)
+			d.event(c, g.Name, catalog.ResourceFailed.With(r.Name, g.Name, d.nodeName(g.Owner), r.CodedFault.Text(r.Fault)))
 		case at != 0 && runs && before.State != r.State:
-			d.event(c, Info, "resource-restarted", g.Name, "%s of %s runs again on %s", r.Name, g.Name, d.nodeName(g.Owner))
+			d.event(c, g.Name, catalog.ResourceRestarted.With(r.Name, g.Name, d.nodeName(g.Owner)))
 		}
 		if r.Unstopped != "" && r.Unstopped != before.GetUnstopped() {
-			d.event(c, Error, "resource-forced", g.Name, "%s of %s did not stop on %s (%s): only this resource is stopped by force",
-				r.Name, g.Name, d.nodeName(g.Owner), r.Unstopped)
+			d.event(c, g.Name, catalog.ResourceForced.With(r.Name, g.Name, d.nodeName(g.Owner), r.CodedUnstopped.Text(r.Unstopped)))
 		}
 	}
 }
@@ -248,14 +254,22 @@ func RoleSeen(r *resources.Role, now time.Time) *LocalRole {
 	out := &LocalRole{Settled: st.Settled, Led: st.Wants, Off: off}
 	switch {
 	case st.Failed != "" && !st.Any:
-		out.Ended = st.Failed
+		out.Ended, out.CodedEnded = st.Failed, st.CodedFailed
 	case st.Failed != "":
-		out.Detail = "it is being stopped: " + st.Failed
+		detail := catalog.BeingStoppedBecause.With(st.CodedFailed.Or(st.Failed))
+		out.Detail, out.CodedDetail = detail.String(), detail
 	case len(st.Lacks) > 0 && st.Wants:
-		out.Detail = "without " + strings.Join(st.Lacks, ", ")
+		detail := catalog.WithoutResources.With(message.ListOf(st.Lacks, ", "))
+		out.Detail, out.CodedDetail = detail.String(), detail
 	}
 	for _, p := range r.Statuses(now) {
-		rs := &pb.ResourceStatus{Name: p.Name, State: string(p.Phase), Detail: p.Detail, Fault: p.Fault, Unstopped: p.Unstopped}
+		detail := p.CodedDetail.Or(p.Detail)
+		fault := p.CodedFault.Or(p.Fault)
+		unstopped := p.CodedUnstopped.Or(p.Unstopped)
+		rs := &pb.ResourceStatus{
+			Name: p.Name, State: string(p.Phase), Detail: detail.String(), CodedDetail: messagepb.Of(detail),
+			Fault: fault.String(), CodedFault: messagepb.Of(fault), Unstopped: unstopped.String(), CodedUnstopped: messagepb.Of(unstopped),
+		}
 		for _, at := range p.Failures {
 			rs.FailedMs = append(rs.FailedMs, at.UnixMilli())
 		}

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // runDecision is what the owner does with a VM whose QEMU is in a run state.
@@ -21,7 +23,7 @@ const (
 // runRule is the decision for a run state, and the detail in the VM's status meanwhile.
 type runRule struct {
 	decision runDecision
-	detail   string
+	detail   message.Text
 }
 
 // runRules has a rule for each value of RunState in QEMU's qapi/run-state.json.
@@ -33,15 +35,15 @@ var runRules = map[string]runRule{
 	"finish-migrate": {decision: runExpected},
 	"postmigrate":    {decision: runExpected},
 	"io-error":       {decision: runExpected},
-	"suspended":      {runWake, "its guest has gone to sleep, and is being woken"},
-	"internal-error": {runRestart, "QEMU has stopped it after an internal error"},
-	"guest-panicked": {runRestart, "its guest has crashed"},
-	"watchdog":       {runRestart, "the watchdog of its guest has expired"},
-	"shutdown":       {runRestart, "its guest has shut down, but QEMU has not exited"},
-	"debug":          {runLeave, "a debugger has stopped it"},
-	"save-vm":        {runLeave, "another program is saving a snapshot of it"},
-	"restore-vm":     {runLeave, "another program is loading a snapshot of it"},
-	"colo":           {runLeave, "another program is replicating it"},
+	"suspended":      {runWake, catalog.GuestAsleep.With()},
+	"internal-error": {runRestart, catalog.QEMUInternalError.With()},
+	"guest-panicked": {runRestart, catalog.GuestCrashed.With()},
+	"watchdog":       {runRestart, catalog.GuestWatchdogExpired.With()},
+	"shutdown":       {runRestart, catalog.GuestOffQEMURemains.With()},
+	"debug":          {runLeave, catalog.StoppedByDebugger.With()},
+	"save-vm":        {runLeave, catalog.ForeignSnapshotSaving.With()},
+	"restore-vm":     {runLeave, catalog.ForeignSnapshotLoading.With()},
+	"colo":           {runLeave, catalog.ForeignReplication.With()},
 }
 
 // GuestIsDead reports whether the guest of a QEMU in a run state can never continue.
@@ -55,7 +57,7 @@ func runStateActions(l Local, g *pb.Group, m LocalMachine) (out []Action, handle
 	}
 	rule, known := runRules[m.Paused]
 	if !known {
-		rule = runRule{runLeave, "QEMU reports the unknown state " + m.Paused}
+		rule = runRule{runLeave, catalog.QEMUStateUnknown.With(m.Paused)}
 	}
 	stops := g.Desire == pb.Desire_DESIRE_STOPPED
 	paused := report(l, g, pb.GroupState_GROUP_STATE_PAUSED, rule.detail)
@@ -63,11 +65,11 @@ func runStateActions(l Local, g *pb.Group, m LocalMachine) (out []Action, handle
 	case rule.decision == runExpected:
 		return nil, false
 	case rule.decision == runRestart && stops:
-		return append(report(l, g, pb.GroupState_GROUP_STATE_STOPPING, ""), StopMachine{Group: g.Name, Hard: true}), true
+		return append(report(l, g, pb.GroupState_GROUP_STATE_STOPPING, message.Text{}), StopMachine{Group: g.Name, Hard: true}), true
 	case rule.decision == runRestart && len(paused) > 0:
 		return paused, true // the reason is recorded before the process is gone
 	case rule.decision == runRestart:
-		return []Action{KillMachine{Group: g.Name, Why: rule.detail}}, true
+		return []Action{KillMachine{Group: g.Name, Why: rule.detail.String()}}, true
 	case stops && (g.HardStop || rule.decision == runLeave), g.Control.GetPaused():
 		return nil, false
 	case rule.decision == runWake && l.Lease:

@@ -2,6 +2,9 @@ package cluster
 
 import (
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // saveActions returns the actions for the process of a VM that is saved or being saved. handled is false if
@@ -28,13 +31,21 @@ func saveActions(s *pb.State, l Local, g *pb.Group, m LocalMachine) (out []Actio
 }
 
 // endSave cancels a save.
-func endSave(g *pb.Group, reason string) Action {
-	return Report{What: "save/" + g.Name, Command: EndSave(g.Name, g.Saving.GetId(), reason)}
+func endSave(g *pb.Group, reason message.Text) Action {
+	return Report{What: "save/" + g.Name, Command: CodedEndSave(g.Name, g.Saving.GetId(), reason)}
 }
 
 // EndSave returns the command that cancels a save. Only after its commit may the VM continue.
 func EndSave(name string, id uint64, reason string) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_GroupSaveEnd{GroupSaveEnd: &pb.GroupSaveEnd{Name: name, Id: id, Reason: reason}}}
+	return CodedEndSave(name, id, message.Plain(reason))
+}
+
+// CodedEndSave is EndSave for texts with codes.
+func CodedEndSave(name string, id uint64, reason message.Text) *pb.Command {
+	return &pb.Command{Kind: &pb.Command_GroupSaveEnd{GroupSaveEnd: &pb.GroupSaveEnd{
+		Name: name, Id: id, Reason: reason.String(),
+		CodedReason: messagepb.Of(reason),
+	}}}
 }
 
 // restoreVoid is the detail in the status of a group after its owner has cancelled an attempt to
@@ -44,8 +55,9 @@ const restoreVoid = "an attempt to restore it was given up"
 // voidRestore returns the command that cancels an attempt to restore a VM. It is refused if
 // the state was already used.
 func voidRestore(g *pb.Group) *pb.Command {
+	detail := catalog.ResumeAbandoned.With()
 	return &pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: g.Name, Saved: g.Saved.Id, Status: &pb.GroupStatus{
-		State: pb.GroupState_GROUP_STATE_STOPPING, Node: g.Owner, Epoch: g.Epoch, Detail: restoreVoid,
+		State: pb.GroupState_GROUP_STATE_STOPPING, Node: g.Owner, Epoch: g.Epoch, Detail: detail.String(), CodedDetail: messagepb.Of(detail),
 	}}}}
 }
 
@@ -57,11 +69,15 @@ func Settle(g *pb.Group, node uint64) *pb.Command {
 	case g.GetOwner() != node:
 		return nil
 	case g.Migration != nil:
+		reason := catalog.ClusterdRestarted.With()
 		return &pb.Command{
-			Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: g.Name, Id: g.Migration.Id, Reason: "clusterd was restarted"}},
+			Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{
+				Group: g.Name, Id: g.Migration.Id, Reason: reason.String(),
+				CodedReason: messagepb.Of(reason),
+			}},
 		}
 	case g.Saving != nil:
-		return EndSave(g.Name, g.Saving.Id, "clusterd on its node was stopped or killed during the save")
+		return CodedEndSave(g.Name, g.Saving.Id, catalog.ClusterdStoppedInSave.With())
 	case g.Saved != nil && (st.GetEpoch() != g.Epoch || st.GetDetail() != restoreVoid):
 		return voidRestore(g)
 	}

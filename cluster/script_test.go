@@ -868,7 +868,7 @@ func (p *play) obeyed() {
 	s := p.State()
 	for name, at := range p.running {
 		g := s.Groups[name]
-		if why := notPossible(g, at); why != "" {
+		if why := notPossible(g, at).String(); why != "" {
 			p.t.Fatalf("%s runs on %s, which is not a possible owner: %s", name, p.nodeName(at), why)
 		}
 		for _, r := range relationsOf(s, name) {

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
 )
 
@@ -72,24 +74,23 @@ func (d *Database) setSensitivity(c *pb.Command, name string) *pb.Result {
 		err = p.Validate()
 	}
 	if err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	cl := d.s.Cluster
-	old := cl.Sensitivity
-	if old == "" {
-		old = defaultSensitivity
+	old := message.Plain(cl.Sensitivity)
+	if old.IsZero() {
+		old = message.Plain(defaultSensitivity)
 		if FormatOf(d.s) >= LeaseFormat {
-			old = formerNormal // a database that names no profile still uses the former timings
+			old = catalog.NormalWithFormerLease.With() // a database that names no profile still uses the former timings
 		}
 	}
 	for _, n := range d.s.Nodes {
 		// The node may use any of these profiles until it reports the new one.
-		n.Profiles = slices.Compact(slices.Sorted(slices.Values(append(n.Profiles, old, name))))
+		n.Profiles = slices.Compact(slices.Sorted(slices.Values(append(n.Profiles, old.String(), name))))
 	}
 	cl.Sensitivity = name
 	cl.SensitivityEpoch++
-	d.event(c, Info, "sensitivity-set", cl.Name, "the sensitivity is now %s, it was %s: the longer timings apply until every node uses it",
-		name, old)
+	d.event(c, cl.Name, catalog.SensitivitySet.With(name, old))
 	return ok()
 }
 
@@ -113,14 +114,14 @@ func (d *Database) profileReport(c *pb.Command, k *pb.ProfileReport) *pb.Result 
 	n := d.s.Nodes[k.Node]
 	switch {
 	case n == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	case k.SensitivityEpoch != d.s.Cluster.SensitivityEpoch:
-		return stale("the sensitivity", d.s.Cluster.SensitivityEpoch, k.SensitivityEpoch)
+		return stale(catalog.TheSensitivity.With(), d.s.Cluster.SensitivityEpoch, k.SensitivityEpoch)
 	}
 	before := len(Unsettled(d.s))
 	n.Profiles = nil
 	if before > 0 && len(Unsettled(d.s)) == 0 {
-		d.event(c, Info, "sensitivity-settled", d.s.Cluster.Name, "every node now uses the sensitivity %s", d.s.Cluster.Sensitivity)
+		d.event(c, d.s.Cluster.Name, catalog.SensitivitySettled.With(d.s.Cluster.Sensitivity))
 	}
 	return ok()
 }

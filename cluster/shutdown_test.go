@@ -86,7 +86,7 @@ func (o *outage) checkMayStart(want ...string) {
 	may := (&Database{s: o.s}).groupsMatching(func(g *pb.Group) bool {
 		return g.Type == TypeVM && g.Desire == pb.Desire_DESIRE_STARTED && StartHeld(o.s, g) == ""
 	})
-	if got := someNames(may); got != strings.Join(want, ", ") {
+	if got := someNames(may).String(); got != strings.Join(want, ", ") {
 		o.t.Fatalf("these may start: %q, want %q", got, want)
 	}
 }

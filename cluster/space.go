@@ -6,7 +6,8 @@ import (
 	"strings"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 const (
@@ -34,11 +35,11 @@ func WarnAt(v *pb.Volume) []uint32 {
 // checkWarnAt validates a list of thresholds.
 func checkWarnAt(at []uint32) error {
 	if len(at) > maxWarnAt {
-		return fmt.Errorf("%d thresholds are too many: the limit is %d", len(at), maxWarnAt)
+		return catalog.TooManyThresholds.Err(len(at), maxWarnAt)
 	}
 	for i, p := range at {
 		if p < 1 || p > 100 || i > 0 && p <= at[i-1] {
-			return fmt.Errorf("thresholds are percentages from 1 to 100, each above the one before: %d is not", p)
+			return catalog.ThresholdInvalid.Err(p)
 		}
 	}
 	return nil
@@ -75,11 +76,10 @@ func (d *Database) recordFreeSpace(c *pb.Command, v *pb.Volume, free int64) {
 	d.warn(c, v)
 	switch full := free < RoomToResume; {
 	case full && !v.Full:
-		d.event(c, Error, "volume-full", v.Name, "%s is full: VMs that need more space are paused, and continue by themselves when %d MiB are "+
-			"free. %s", v.Name, RoomToResume>>20, helpWithSpace(v))
+		d.event(c, v.Name, catalog.VolumeFull.With(v.Name, RoomToResume>>20, helpWithSpace(v)))
 		v.Full = true
 	case !full && v.Full:
-		d.event(c, Info, "volume-full", v.Name, "%s has %d MiB free again: the VMs that were paused continue", v.Name, free>>20)
+		d.event(c, v.Name, catalog.VolumeFullOver.With(v.Name, free>>20))
 		v.Full = false
 	}
 }
@@ -94,30 +94,29 @@ func (d *Database) warn(c *pb.Command, v *pb.Volume) {
 		if level >= alarming {
 			how = Error
 		}
-		d.event(c, how, "volume-space", v.Name, "%s is %d %% full, %d MiB are free. %s", v.Name, percent, v.Free>>20, helpWithSpace(v))
+		d.eventAt(c, how, v.Name, catalog.VolumeSpace.With(v.Name, percent, v.Free>>20, helpWithSpace(v)))
 	case level < v.Warned:
-		d.event(c, Info, "volume-space", v.Name, "%s is now %d %% full, below %d %%: %d MiB are free", v.Name, percent, v.Warned, v.Free>>20)
+		d.event(c, v.Name, catalog.VolumeSpaceBelow.With(v.Name, percent, v.Warned, v.Free>>20))
 	}
 	v.Warned = level
 }
 
-func helpWithSpace(v *pb.Volume) string {
-	return fmt.Sprintf("Remove what is not needed, or make its LUN larger at the SAN and run `clusterctl csv grow %s`", shell.Quote(v.Name))
+func helpWithSpace(v *pb.Volume) message.Text {
+	return catalog.SpaceAdvice.With(v.Name)
 }
 
 // volumeSet changes the thresholds for warnings about a volume.
 func (d *Database) volumeSet(c *pb.Command, k *pb.VolumeSet) *pb.Result {
 	v := d.s.Volumes[k.Name]
 	if v == nil {
-		return notFound("volume", k.Name)
+		return notFound(catalog.NoSuchVolume.With(k.Name))
 	}
 	if err := checkWarnAt(k.WarnAt); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if !slices.Equal(v.WarnAt, k.WarnAt) {
 		v.WarnAt = k.WarnAt
-		d.event(c, Info, "volume-set", v.Name, "the space warning thresholds of %s are now %s %%",
-			v.Name, strings.Trim(strings.Join(strings.Fields(fmt.Sprint(WarnAt(v))), ", "), "[]"))
+		d.event(c, v.Name, catalog.VolumeSet.With(v.Name, strings.Trim(strings.Join(strings.Fields(fmt.Sprint(WarnAt(v))), ", "), "[]")))
 		d.warn(c, v)
 	}
 	return ok()

@@ -2,15 +2,15 @@ package cluster
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/resources"
 )
 
@@ -36,6 +36,10 @@ type StartPlan struct {
 	Overcommit string
 	// Commands start the group, if they are proposed in order. After a stale refusal, make a new plan.
 	Commands []*pb.Command
+	// CodedOvercommit is Overcommit with its code.
+	CodedOvercommit message.Text
+	// CodedWhy is Why with its code.
+	CodedWhy message.Text
 }
 
 // PlanStart chooses the node for the start of a group. It returns an error if the group cannot start as wished.
@@ -47,8 +51,7 @@ func PlanStart(s *pb.State, name string, wish StartWish, now time.Time) (StartPl
 	case g == nil || g.Type == TypeCluster:
 		return stay, nil // Apply refuses the command
 	case !isStopped(g) && wish.Node != 0 && wish.Node != g.Owner:
-		return stay, fmt.Errorf("%s is not off, and is on %s: move it with `clusterctl live-migrate %s`, or stop it first",
-			name, nodeNamed(s, g.Owner), shell.Quote(name))
+		return stay, catalog.StartElsewhereNeedsStop.Err(name, nodeNamed(s, g.Owner))
 	case !isStopped(g):
 		return stay, nil
 	}
@@ -58,7 +61,7 @@ func PlanStart(s *pb.State, name string, wish StartWish, now time.Time) (StartPl
 		resize(sized, wish.Size)
 	}
 	if wish.Node != 0 {
-		if why := cmp.Or(Barred(s, sized, wish.Node), DevicesLacking(s, sized, s.Nodes[wish.Node])); why != "" {
+		if why := cmp.Or(CodedBarred(s, sized, wish.Node), message.Plain(DevicesLacking(s, sized, s.Nodes[wish.Node]))); !why.IsZero() {
 			return stay, errCannotStartOn(s, g, wish.Node, why)
 		}
 	}
@@ -84,7 +87,8 @@ func startCommands(s *pb.State, g *pb.Group, plan StartPlan, size *pb.MachineSiz
 	move := &pb.GroupMove{Name: g.Name, To: plan.Node}
 	start := &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STARTED, Size: size}
 	if FormatOf(s) >= startFormat {
-		move.Reason = plan.Why
+		reason := plan.CodedWhy.Or(plan.Why)
+		move.Reason, move.CodedReason = reason.String(), messagepb.Of(reason)
 		start.MustFit = plan.Overcommit == ""
 	}
 	if plan.Node != g.Owner {
@@ -93,8 +97,8 @@ func startCommands(s *pb.State, g *pb.Group, plan StartPlan, size *pb.MachineSiz
 	return append(out, &pb.Command{Kind: &pb.Command_GroupDesire{GroupDesire: start}})
 }
 
-func errCannotStartOn(s *pb.State, g *pb.Group, node uint64, why string) error {
-	return fmt.Errorf("%s cannot start on %s: %s. Choose another node", g.Name, nodeNamed(s, node), why)
+func errCannotStartOn(s *pb.State, g *pb.Group, node uint64, why message.Text) error {
+	return catalog.CannotStartOnChosenNode.Err(g.Name, nodeNamed(s, node), why)
 }
 
 // firstRefusal tries commands on a copy, so that a group whose start would be refused keeps its owner.
@@ -102,7 +106,7 @@ func firstRefusal(s *pb.State, commands []*pb.Command, now time.Time) (index int
 	p := planned{d: shallowTrial(s), own: map[string]bool{}, in: Input{WallMS: now.UnixMilli()}}
 	for i, c := range commands {
 		if res := p.do(proto.CloneOf(c)); res.Code != pb.Code_CODE_OK {
-			return i, errors.New(res.Message)
+			return i, res.CodedMessage.Text(res.Message).Err()
 		}
 	}
 	return 0, nil
@@ -116,20 +120,24 @@ func PlaceStart(s *pb.State, g *pb.Group, wish StartWish, now time.Time) (StartP
 	p := newPlanner(s, HoldingsOf(s), now.UnixMilli())
 	for i := range p.nodes {
 		if c := &p.nodes[i]; c.Unfit == "" {
-			c.Unfit = startUnfit(s, g, c.ID, wish)
+			unfit := startUnfit(s, g, c.ID, wish)
+			c.Unfit, c.CodedUnfit = unfit.String(), unfit
 		}
 	}
 	need := needOf(g)
-	on := func(node uint64) StartPlan { return StartPlan{Node: node, Overcommit: overcommit(p.nodes, node, need)} }
+	on := func(node uint64) StartPlan {
+		overcommitText := overcommit(p.nodes, node, need)
+		return StartPlan{Node: node, Overcommit: overcommitText.String(), CodedOvercommit: overcommitText}
+	}
 	if wish.Node != 0 {
-		if why := startUnfit(s, g, wish.Node, wish); why != "" {
+		if why := startUnfit(s, g, wish.Node, wish); !why.IsZero() {
 			return StartPlan{}, errCannotStartOn(s, g, wish.Node, why)
 		}
 		return on(wish.Node), nil
 	}
 	// The leader moves a group whose owner cannot run it for a reason other than its size.
 	stay := on(g.Owner)
-	ownerIsLargeEnough := tooSmall(s.Nodes[g.Owner], g.MemoryMib) == ""
+	ownerIsLargeEnough := tooSmall(s.Nodes[g.Owner], g.MemoryMib).IsZero()
 	if !wish.Best && ownerIsLargeEnough && stay.Overcommit == "" {
 		return stay, nil
 	}
@@ -139,57 +147,56 @@ func PlaceStart(s *pb.State, g *pb.Group, wish StartWish, now time.Time) (StartP
 	}
 	switch {
 	case best.Node == 0 && !ownerIsLargeEnough:
-		return StartPlan{}, fmt.Errorf("%s cannot start: %s. See `clusterctl placement show`", g.Name, best.Explain())
+		return StartPlan{}, catalog.NoNodeForStart.Err(g.Name, best.CodedExplain())
 	case best.Node == 0 || best.Node == g.Owner:
 		return stay, nil
 	}
 	plan := on(best.Node)
-	plan.Why = best.Chosen("")
+	whyText := best.CodedChosen("")
+	plan.Why, plan.CodedWhy = whyText.String(), whyText
 	return plan, nil
 }
 
-func startUnfit(s *pb.State, g *pb.Group, node uint64, wish StartWish) string {
+func startUnfit(s *pb.State, g *pb.Group, node uint64, wish StartWish) message.Text {
 	if why := wish.Unfit[node]; why != "" {
-		return why
+		return message.Plain(why)
 	}
 	return tooSmall(s.Nodes[node], g.MemoryMib)
 }
 
 // tooSmall returns a text if a node has less memory than one VM. No setting of overcommit helps then: QEMU cannot allocate it.
-func tooSmall(n *pb.Node, memoryMiB uint64) string {
+func tooSmall(n *pb.Node, memoryMiB uint64) message.Text {
 	if has := n.GetFacts().GetMemoryMib(); has != 0 && has < memoryMiB {
-		return fmt.Sprintf("it has %d MiB of memory, %d are needed", has, memoryMiB)
+		return catalog.NodeMemoryTooSmall.With(has, memoryMiB)
 	}
-	return ""
+	return message.Text{}
 }
 
 // CheckMemory returns an error if a VM has more memory than each node.
 func CheckMemory(s *pb.State, name string, memoryMiB uint64) error {
 	var largest uint64
 	for _, n := range s.Nodes {
-		if tooSmall(n, memoryMiB) == "" {
+		if tooSmall(n, memoryMiB).IsZero() {
 			return nil
 		}
 		largest = max(largest, n.Facts.MemoryMib)
 	}
-	return fmt.Errorf("%s has %d MiB of memory, and the largest node has %d MiB: give it less with `clusterctl vm set %s --memory SIZE`",
-		name, memoryMiB, largest, shell.Quote(name))
+	return catalog.VMLargerThanNodes.Err(name, memoryMiB, largest)
 }
 
 // overcommit says which limit a node would exceed with another group, or returns an empty string.
-func overcommit(nodes []resources.Candidate, node uint64, need resources.Need) string {
+func overcommit(nodes []resources.Candidate, node uint64, need resources.Need) message.Text {
 	i := slices.IndexFunc(nodes, func(c resources.Candidate) bool { return c.ID == node })
 	if i < 0 {
-		return ""
+		return message.Text{}
 	}
 	switch c := nodes[i]; {
 	case need.MemoryMiB > 0 && c.MemoryMiB > 0 && c.CommittedMiB+need.MemoryMiB > c.MemoryMiB:
-		return fmt.Sprintf("with %s, the VMs on %s have %d MiB of memory, and its limit is %d MiB",
-			need.Group, c.Name, c.CommittedMiB+need.MemoryMiB, c.MemoryMiB)
+		return catalog.StartOvercommitsMemory.With(need.Group, c.Name, c.CommittedMiB+need.MemoryMiB, c.MemoryMiB)
 	case need.CPUs > 0 && c.CPUs > 0 && c.CommittedCPUs+need.CPUs > c.CPUs:
-		return fmt.Sprintf("with %s, the VMs on %s have %d vCPUs, and its limit is %d", need.Group, c.Name, c.CommittedCPUs+need.CPUs, c.CPUs)
+		return catalog.StartOvercommitsCPUs.With(need.Group, c.Name, c.CommittedCPUs+need.CPUs, c.CPUs)
 	}
-	return ""
+	return message.Text{}
 }
 
 // refuseOvercommit refuses a start whose plan is stale, because another start has taken the capacity since.
@@ -197,8 +204,8 @@ func (d *Database) refuseOvercommit(g *pb.Group, k *pb.GroupDesire) *pb.Result {
 	if !k.MustFit || !isStopped(g) || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE {
 		return nil
 	}
-	if why := overcommit(candidatesOf(d.s, d.holdings), g.Owner, needOf(g)); why != "" {
-		return refuse(pb.Code_CODE_STALE, "%s was not started, because others have started meanwhile: %s", g.Name, why)
+	if why := overcommit(candidatesOf(d.s, d.holdings), g.Owner, needOf(g)); !why.IsZero() {
+		return refuse(pb.Code_CODE_STALE, catalog.OthersStartedFirst.With(g.Name, why))
 	}
 	return nil
 }

@@ -2,6 +2,9 @@ package cluster
 
 import (
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 type (
@@ -71,7 +74,7 @@ func copyStorage(s *pb.State, l Local, g *pb.Group, mv *pb.StorageMove, running,
 	switch {
 	case mv.Begun:
 		return []Action{
-			Report{What: storageReport(g.Name), Command: StorageFailed(g.Name, mv.Id, "clusterd on its node was stopped or killed during the copy")},
+			Report{What: storageReport(g.Name), Command: CodedStorageFailed(g.Name, mv.Id, catalog.ClusterdStoppedInCopy.With())},
 		}
 	case !running && !off, !l.Lease, !Usable(l, mv.From), !Usable(l, mv.To), staysQueued(s, g, opStorageMove):
 		return nil // the condition may be temporary
@@ -81,7 +84,15 @@ func copyStorage(s *pb.State, l Local, g *pb.Group, mv *pb.StorageMove, running,
 
 // StorageFailed returns the command that cancels a move.
 func StorageFailed(group string, move uint64, reason string) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_StorageMoveFail{StorageMoveFail: &pb.StorageMoveFail{Group: group, Id: move, Reason: reason}}}
+	return CodedStorageFailed(group, move, message.Plain(reason))
+}
+
+// CodedStorageFailed is StorageFailed for texts with codes.
+func CodedStorageFailed(group string, move uint64, reason message.Text) *pb.Command {
+	return &pb.Command{Kind: &pb.Command_StorageMoveFail{StorageMoveFail: &pb.StorageMoveFail{
+		Group: group, Id: move, Reason: reason.String(),
+		CodedReason: messagepb.Of(reason),
+	}}}
 }
 
 // StorageShared returns the command after which backups can run beside a move.

@@ -1,6 +1,10 @@
 package cluster
 
-import pb "quorate/cluster/clusterpb"
+import (
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+)
 
 // A node whose system disk is full or read-only keeps its lease, and its VMs keep running. Its clusterd may be unable to take
 // part in the cluster, so noded reports the fault with each request for the lease, and the leader commits it.
@@ -10,12 +14,12 @@ func (d *Database) nodeDisk(c *pb.Command, k *pb.NodeDisk) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
 	case n == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Node)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	case k.Fault == n.DiskFault:
 	case k.Fault == "":
-		d.event(c, Info, "node-disk-restored", n.Name, "%s can write to its system disk again", n.Name)
+		d.event(c, n.Name, catalog.NodeDiskRestored.With(n.Name))
 	default:
-		d.event(c, Warning, "node-disk-failed", n.Name, "%s cannot write to its system disk: %s", n.Name, k.Fault)
+		d.event(c, n.Name, catalog.NodeDiskFailed.With(n.Name, k.Fault))
 	}
 	n.DiskFault = k.Fault
 	return ok()
@@ -39,9 +43,9 @@ func diskFaults(in Input) []*pb.Command {
 }
 
 // diskUnfit returns why a node cannot start groups, if a fault of its system disk has stopped its clusterd.
-func diskUnfit(n *pb.Node) string {
+func diskUnfit(n *pb.Node) message.Text {
 	if n.Unmonitored && n.DiskFault != "" {
-		return "its clusterd does not answer, and " + n.DiskFault
+		return catalog.ClusterdSilentAndDiskFault.With(n.DiskFault)
 	}
-	return ""
+	return message.Text{}
 }

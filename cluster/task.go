@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // TaskFormat is the format from which the database has tasks and claims.
@@ -73,7 +75,10 @@ func (d *Database) followTasksOf(c *pb.Command, name string) {
 		}
 		if a.task == nil {
 			d.s.NextTask++
-			a.task = &pb.Task{Id: d.s.NextTask, Operation: a.op, Machine: name, Detail: a.detail, Ref: a.ref, BegunMs: c.AtMs}
+			a.task = &pb.Task{
+				Id: d.s.NextTask, Operation: a.op, Machine: name, Detail: a.detail.String(), CodedDetail: d.coded(a.detail),
+				Ref: a.ref, BegunMs: c.AtMs,
+			}
 			if c.GetClusterUpgrade() == nil { // an upgrade only finds operations that other users began
 				a.task.By = c.AskedBy
 			}
@@ -104,10 +109,10 @@ func (d *Database) followTasksOf(c *pb.Command, name string) {
 }
 
 // failTask records why an operation of a group is about to end without its effect.
-func (d *Database) failTask(g *pb.Group, op pb.Operation, reason string) {
+func (d *Database) failTask(g *pb.Group, op pb.Operation, reason message.Text) {
 	for _, t := range d.s.Tasks[g.Name].GetList() {
 		if t.Operation == op {
-			t.Reason = cmp.Or(reason, "it was interrupted")
+			t.Reason, t.CodedReason = d.split(cmp.Or(reason, catalog.WasInterrupted.With()))
 		}
 	}
 }
@@ -116,12 +121,14 @@ func (d *Database) failTask(g *pb.Group, op pb.Operation, reason string) {
 func (d *Database) markCancelled(c *pb.Command, g *pb.Group, op pb.Operation) {
 	for _, t := range d.s.Tasks[g.Name].GetList() {
 		if t.Operation == op {
-			t.CancelledBy = canceller(c)
+			t.CancelledBy = canceller(c).String()
 		}
 	}
 }
 
-func canceller(c *pb.Command) string { return cmp.Or(c.AskedBy, "the cluster") }
+func canceller(c *pb.Command) message.Text {
+	return cmp.Or(catalog.UserName.With(c.AskedBy), catalog.TheCluster.With())
+}
 
 // outcomeOf returns how a task has ended whose operation is no longer in the fields of its group, and completes its reason.
 func (d *Database) outcomeOf(c *pb.Command, g *pb.Group, t *pb.Task) pb.TaskOutcome {
@@ -132,12 +139,12 @@ func (d *Database) outcomeOf(c *pb.Command, g *pb.Group, t *pb.Task) pb.TaskOutc
 	case t.Operation == opReplication:
 		return d.replicationOutcome(t)
 	case g == nil:
-		t.Reason = "the VM was removed or renamed"
+		t.Reason, t.CodedReason = d.split(catalog.RemovedOrRenamed.With())
 		return taskCancelled
 	case t.Operation == opStart && !started && g.Saved.GetFault() != "":
-		t.Reason = g.Saved.Fault
+		t.Reason, t.CodedReason = g.Saved.Fault, g.Saved.CodedFault
 	case t.Operation == opStart && !started, t.Operation == opStop && started:
-		t.CancelledBy = cmp.Or(t.CancelledBy, canceller(c))
+		t.CancelledBy = cmp.Or(t.CancelledBy, canceller(c).String())
 		return taskCancelled
 	}
 	switch {
@@ -154,7 +161,7 @@ func (d *Database) backupOutcome(t *pb.Task) pb.TaskOutcome {
 		if j.Id != t.Ref {
 			continue
 		}
-		if t.Reason = j.Reason; j.Outcome == pb.BackupOutcome_BACKUP_OUTCOME_DONE {
+		if t.Reason, t.CodedReason = j.Reason, j.CodedReason; j.Outcome == pb.BackupOutcome_BACKUP_OUTCOME_DONE {
 			return taskDone
 		} else if j.Outcome != pb.BackupOutcome_BACKUP_OUTCOME_CANCELLED {
 			return taskFailed
@@ -168,10 +175,10 @@ func (d *Database) replicationOutcome(t *pb.Task) pb.TaskOutcome {
 	case t.CancelledBy != "":
 		return taskCancelled
 	case r.GetJob() != t.Ref:
-		t.Reason = "it was interrupted"
+		t.Reason, t.CodedReason = d.split(catalog.WasInterrupted.With())
 		return taskCancelled
 	case r.Fault != "":
-		t.Reason = r.Fault
+		t.Reason, t.CodedReason = r.Fault, r.CodedFault
 		return taskFailed
 	}
 	return taskDone
@@ -211,40 +218,50 @@ func TaskByID(s *pb.State, id uint64) *pb.Task {
 }
 
 // TaskTitle names a task, as in "the migration of web to s2".
-func TaskTitle(t *pb.Task) string {
-	return activity{machine: t.Machine, detail: t.Detail, task: t}.title()
+func TaskTitle(t *pb.Task) string { return CodedTaskTitle(t).String() }
+
+// CodedTaskTitle is TaskTitle for texts with codes.
+func CodedTaskTitle(t *pb.Task) message.Text {
+	return activity{machine: t.Machine, detail: t.CodedDetail.Text(t.Detail), task: t}.title()
 }
 
 // TaskWaits returns why no node works on an open task yet, or an empty string if one does.
 func TaskWaits(s *pb.State, t *pb.Task) string {
+	return CodedTaskWaits(s, t).String()
+}
+
+// CodedTaskWaits is TaskWaits for texts with codes.
+func CodedTaskWaits(s *pb.State, t *pb.Task) message.Text {
 	if claim, held := blockingClaim(s, t.Machine, t.Operation); held && operations[t.Operation].waitsForClaims && !claim.queued {
 		return claim.describe()
 	}
 	if t.Operation == opFill {
-		return s.Groups[t.Machine].GetCheckpoints().GetFillProgress().GetFault()
+		progress := s.Groups[t.Machine].GetCheckpoints().GetFillProgress()
+		return progress.GetCodedFault().Text(progress.GetFault())
 	}
 	all := activities(s, t.Machine)
 	i := slices.IndexFunc(all, func(a activity) bool { return a.task.GetId() == t.Id })
 	if i < 0 || !all[i].idle && !all[i].queued {
-		return ""
+		return message.Text{}
 	}
-	why := WaitsFor(s, t.Machine, t.Operation, t.Id)
+	why := CodedWaitsFor(s, t.Machine, t.Operation, t.Id)
 	switch g := s.Groups[t.Machine]; {
 	case all[i].yields:
 		why = cmp.Or(queuedBehind(s, g, t.Operation), why)
-	case why != "":
+	case !why.IsZero():
 	case t.Operation == opStart && g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED:
-		why = "it is retried after a failure" + withReason(g.Status.Detail)
+		why = catalog.RetriedAfterFailure.With(withReason(g.Status.CodedDetail.Text(g.Status.Detail)))
 	case t.Operation == opStart:
-		why = StartHeld(s, g)
+		why = CodedStartHeld(s, g)
 	case t.Operation == opBackup, t.Operation == opReplication:
-		why = cmp.Or(BackupWaits(s, g), BackupWaitsForPeer(s, g, BackupJobOf(g, t.Ref)), BackupJobOf(g, t.Ref).GetReason())
+		why = cmp.Or(CodedBackupWaits(s, g), CodedBackupWaitsForPeer(s, g, BackupJobOf(g, t.Ref)),
+			BackupJobOf(g, t.Ref).GetCodedReason().Text(BackupJobOf(g, t.Ref).GetReason()))
 	case t.Operation == opMerge && g.Checkpoints.PostponedMs != 0:
-		why = fmt.Sprintf("it was cancelled, and begins again after %v", mergePostponed)
+		why = catalog.MergePostponed.With(mergePostponed)
 	case t.Operation == opMerge:
-		why = g.Checkpoints.Fault
+		why = g.Checkpoints.CodedFault.Text(g.Checkpoints.Fault)
 	}
-	return cmp.Or(why, "it is queued")
+	return cmp.Or(why, catalog.IsQueued.With())
 }
 
 // CheckTasks returns an error if the tasks of a database differ from the operations in the fields of its groups.

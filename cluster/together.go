@@ -2,13 +2,13 @@ package cluster
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -43,8 +43,8 @@ func (p placing) stays(g *pb.Group) bool {
 	}
 	at := p.currentNode(g)
 	failed := at == g.Owner && g.Restarts >= maxRestarts && g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED
-	return !failed && accepting(p.s.Nodes[at]) && !slices.Contains(p.gone, at) && notPossible(g, at) == "" &&
-		(!startPending(g) || p.barsApart(g) == "")
+	return !failed && accepting(p.s.Nodes[at]) && !slices.Contains(p.gone, at) && notPossible(g, at).IsZero() &&
+		(!startPending(g) || p.barsApart(g).IsZero())
 }
 
 // ruleNode returns the node on which the groups of a rule must run; 0: there is none yet.
@@ -100,19 +100,19 @@ func (p placing) followers(r relation, node uint64) []*pb.Group {
 
 // barsTogether returns why a rule keeps a group off a node, or an empty string: the others are on
 // another node, or could not follow.
-func (p placing) barsTogether(r relation, g *pb.Group, node uint64) string {
+func (p placing) barsTogether(r relation, g *pb.Group, node uint64) message.Text {
 	switch at := p.requiredNode(r, g); {
 	case at == node:
-		return ""
+		return message.Text{}
 	case at != 0:
-		return fmt.Sprintf("rule %s keeps it together with %s, on %s", r.rule.Name, strings.Join(p.othersOn(r, at), ", "), nodeNamed(p.s, at))
+		return catalog.RuleKeepsWithOthers.With(r.rule.Name, message.ListOf(p.othersOn(r, at), ", "), nodeNamed(p.s, at))
 	}
 	for _, other := range p.followers(r, node) {
-		if why := p.cannotFollow(other, node); why != "" {
-			return fmt.Sprintf("rule %s keeps it together with %s, which cannot run there: %s", r.rule.Name, other.Name, why)
+		if why := p.cannotFollow(other, node); !why.IsZero() {
+			return catalog.CompanionCannotRunThere.With(r.rule.Name, other.Name, why)
 		}
 	}
-	return ""
+	return message.Text{}
 }
 
 // othersOn returns the names of the other groups that are on a node, or moving there.
@@ -127,12 +127,12 @@ func (p placing) othersOn(r relation, node uint64) (out []string) {
 
 // cannotFollow returns why a group cannot follow another to a node, regardless of capacity, or an empty
 // string.
-func (p placing) cannotFollow(g *pb.Group, node uint64) string {
-	if why := notPossible(g, node); why != "" {
+func (p placing) cannotFollow(g *pb.Group, node uint64) message.Text {
+	if why := notPossible(g, node); !why.IsZero() {
 		return why
 	}
 	for _, r := range p.relations(g.Name) {
-		if why := p.barsBeside(r, node); why != "" {
+		if why := p.barsBeside(r, node); !why.IsZero() {
 			return why
 		}
 	}
@@ -140,15 +140,15 @@ func (p placing) cannotFollow(g *pb.Group, node uint64) string {
 		st := p.s.Volumes[name].GetStatus()[node].GetState()
 		return st != "direct" && st != "redirected" && st != "paused"
 	}); volume != "" {
-		return "it does not reach " + volume
+		return catalog.DoesNotReachVolume.With(volume)
 	}
-	if why := unreachedLUN(p.s, g, node); why != "" {
+	if why := unreachedLUN(p.s, g, node); !why.IsZero() {
 		return why
 	}
 	if !runsIdle(p.s, g) {
-		return ""
+		return message.Text{}
 	}
-	return cmp.Or(cannotRun(g, p.s.Nodes[node], FormatOf(p.s)), DevicesLacking(p.s, g, p.s.Nodes[node]))
+	return message.Plain(cmp.Or(cannotRun(g, p.s.Nodes[node], FormatOf(p.s)), DevicesLacking(p.s, g, p.s.Nodes[node])))
 }
 
 // addFollowers reserves capacity on a node for the groups that would follow a group there.

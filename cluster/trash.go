@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // TrashFormat is the first database format in which all nodes maintain the trash of volumes, claim VM
@@ -28,16 +30,15 @@ func (d *Database) applyTrash(c *pb.Command) *pb.Result {
 	case k == nil:
 		return nil
 	case k.KeepMs < 0 || k.KeepMs > maxTrashKeep.Milliseconds():
-		return refuse(pb.Code_CODE_INVALID, "the trash cannot keep entries for %d ms: choose a time of up to %s",
-			k.KeepMs, TrashKeepText(maxTrashKeep))
+		return refuse(pb.Code_CODE_INVALID, catalog.TrashRetentionRange.With(k.KeepMs, CodedTrashKeepText(maxTrashKeep)))
 	case k.KeepMs == TrashKeep(d.s).Milliseconds():
 		return ok()
 	}
 	d.s.Cluster.TrashKeepMs = new(k.KeepMs)
 	if k.KeepMs == 0 {
-		d.event(c, Info, "trash-set", d.s.Cluster.Name, "the trash is off: discarded data is deleted at once")
+		d.event(c, d.s.Cluster.Name, catalog.TrashSetOff.With())
 	} else {
-		d.event(c, Info, "trash-set", d.s.Cluster.Name, "the trash now keeps its entries for %s", TrashKeepText(TrashKeep(d.s)))
+		d.event(c, d.s.Cluster.Name, catalog.TrashSet.With(CodedTrashKeepText(TrashKeep(d.s))))
 	}
 	return ok()
 }
@@ -56,11 +57,16 @@ func TrashKeep(s *pb.State) time.Duration {
 
 // TrashKeepText formats a retention time, in days if it is several whole days.
 func TrashKeepText(keep time.Duration) string {
+	return CodedTrashKeepText(keep).String()
+}
+
+// CodedTrashKeepText is TrashKeepText for texts with codes.
+func CodedTrashKeepText(keep time.Duration) message.Text {
 	const day = 24 * time.Hour
 	if keep > day && keep%day == 0 {
-		return fmt.Sprintf("%d days", keep/day)
+		return catalog.Days.With(fmt.Sprintf("%d", keep/day))
 	}
-	return keep.String()
+	return message.Plain(keep.String())
 }
 
 // TendsTrash reports whether a node maintains a volume's trash. That is the node that reports the volume's
@@ -107,15 +113,20 @@ func TrashDue(entries []TrashEntry, keep time.Duration, missing int64) (expired,
 // RevertNotKept returns why the trash cannot keep the current state of a VM's disks at a revert, or
 // an empty string. It keeps the top layer, which is of no use once the layer below it has changed.
 func RevertNotKept(s *pb.State, cp *pb.Checkpoints) string {
+	return CodedRevertNotKept(s, cp).String()
+}
+
+// CodedRevertNotKept is RevertNotKept for texts with codes.
+func CodedRevertNotKept(s *pb.State, cp *pb.Checkpoints) message.Text {
 	switch base := CheckpointOf(cp, cp.GetCurrent()); {
 	case FormatOf(s) < TrashFormat:
-		return "the cluster has no trash before `clusterctl cluster upgrade`"
+		return catalog.TrashNeedsUpgrade.With()
 	case TrashKeep(s) == 0:
-		return "the trash is off"
+		return catalog.TrashIsOff.With()
 	case base == nil || base.Deleted || !base.Complete:
-		return "it is based on a deleted checkpoint"
+		return catalog.BasedOnDeletedCheckpoint.With()
 	}
-	return ""
+	return message.Text{}
 }
 
 // Rejoin returns the commands that restore the policy and rules of a VM from the trash, as far as their nodes

@@ -7,7 +7,8 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // An update runs an administrator's command on one node after another. The leader drives it
@@ -65,17 +66,15 @@ func (d *Database) updateStart(c *pb.Command, k *pb.UpdateStart) *pb.Result {
 	limit, patience := time.Duration(want.GetLimitMs())*time.Millisecond, time.Duration(want.GetPatienceMs())*time.Millisecond
 	switch {
 	case last != nil && last.State == pb.UpdateState_UPDATE_STATE_GOES_ON:
-		return refuse(pb.Code_CODE_REFUSED, "update %d is in progress: see `clusterctl update show`", last.Id)
+		return refuse(pb.Code_CODE_REFUSED, catalog.UpdateInProgress.With(last.Id))
 	case last != nil && last.State == pb.UpdateState_UPDATE_STATE_STOPPED:
-		return refuse(pb.Code_CODE_REFUSED, "update %d has stopped at %s: continue with `clusterctl update run --resume`, "+
-			"or end it with `clusterctl update cancel`", last.Id, d.nodeName(updateAt(last).GetNode()))
+		return refuse(pb.Code_CODE_REFUSED, catalog.UpdateIsStopped.With(last.Id, d.nodeName(updateAt(last).GetNode())))
 	case strings.TrimSpace(want.GetCommand()) == "" || len(want.Command) > maxUpdateCommand:
-		return refuse(pb.Code_CODE_INVALID, "an update runs a command of up to %d bytes, not of %d", maxUpdateCommand, len(want.GetCommand()))
+		return refuse(pb.Code_CODE_INVALID, catalog.UpdateCommandTooLong.With(maxUpdateCommand, len(want.GetCommand())))
 	case len(want.Nodes) == 0:
-		return refuse(pb.Code_CODE_INVALID, "the update names no node")
+		return refuse(pb.Code_CODE_INVALID, catalog.UpdateWithoutNodes.With())
 	case min(limit, patience) < minUpdateTime || max(limit, patience) > maxUpdateTime:
-		return refuse(pb.Code_CODE_INVALID, "the command and each other step of an update may take from %v to %v, not %v and %v",
-			minUpdateTime, maxUpdateTime, limit, patience)
+		return refuse(pb.Code_CODE_INVALID, catalog.UpdateTimeRange.With(minUpdateTime, maxUpdateTime, limit, patience))
 	}
 	u := &pb.Update{
 		Id: last.GetId() + 1, Command: want.Command, SinceMs: max(c.AtMs, 1), Force: want.Force, Restarts: want.Restarts, LimitMs: want.LimitMs,
@@ -86,17 +85,17 @@ func (d *Database) updateStart(c *pb.Command, k *pb.UpdateStart) *pb.Result {
 		node := d.s.Nodes[n.Node]
 		switch {
 		case node == nil:
-			return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", n.Node)
+			return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(n.Node))
 		case slices.Contains(names, node.Name):
-			return refuse(pb.Code_CODE_INVALID, "the update names %s twice", node.Name)
+			return refuse(pb.Code_CODE_INVALID, catalog.UpdateNamesNodeTwice.With(node.Name))
 		case node.State != pb.NodeState_NODE_STATE_UP || node.Leaving:
-			return refuse(pb.Code_CODE_REFUSED, "%s is not up: all nodes must be up when an update begins", node.Name)
+			return refuse(pb.Code_CODE_REFUSED, catalog.UpdateNeedsAllNodes.With(node.Name))
 		}
 		names = append(names, node.Name)
 		u.Nodes = append(u.Nodes, &pb.UpdateNode{Node: n.Node, SinceMs: u.SinceMs})
 	}
 	d.s.Cluster.Update = u
-	d.event(c, Info, "update-started", d.s.Cluster.Name, "update %d has begun, one node after another: %s", u.Id, strings.Join(names, ", "))
+	d.event(c, d.s.Cluster.Name, catalog.UpdateStarted.With(u.Id, message.ListOf(names, ", ")))
 	return &pb.Result{Number: u.Id}
 }
 
@@ -105,7 +104,7 @@ func (d *Database) updateAdvance(c *pb.Command, k *pb.UpdateAdvance) *pb.Result 
 	u := d.s.Cluster.Update
 	at := updatedNow(d.s, k.Node)
 	if at == nil || u.Id != k.Id || at.Step != k.From {
-		return refuse(pb.Code_CODE_STALE, "the update has already advanced")
+		return refuse(pb.Code_CODE_STALE, catalog.UpdateAdvanced.With())
 	}
 	n := d.s.Nodes[k.Node]
 	next := at.Step + 1
@@ -119,9 +118,9 @@ func (d *Database) updateAdvance(c *pb.Command, k *pb.UpdateAdvance) *pb.Result 
 			return res
 		}
 	case at.Step == pb.UpdateStep_UPDATE_STEP_DRAIN && !drained(n):
-		return refuse(pb.Code_CODE_STALE, "%s is not drained", n.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.UpdateNodeNotDrained.With(n.Name))
 	case at.Step == pb.UpdateStep_UPDATE_STEP_COMMAND:
-		return refuse(pb.Code_CODE_STALE, "%s has not reported the result of the command", n.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.UpdateResultMissing.With(n.Name))
 	case at.Step == pb.UpdateStep_UPDATE_STEP_WELL && !at.Kept && draining(n):
 		if res := d.nodeResume(c, &pb.NodeResume{Node: n.Id, Failback: true}); res.Code != pb.Code_CODE_OK {
 			return res
@@ -135,11 +134,11 @@ func (d *Database) updateTo(c *pb.Command, at *pb.UpdateNode, step pb.UpdateStep
 	at.Step, at.SinceMs = step, max(c.AtMs, 1)
 	u := d.s.Cluster.Update
 	if step == pb.UpdateStep_UPDATE_STEP_DONE {
-		d.event(c, Info, "node-updated", d.nodeName(at.Node), "update %d is done on %s", u.Id, d.nodeName(at.Node))
+		d.event(c, d.nodeName(at.Node), catalog.NodeUpdated.With(u.Id, d.nodeName(at.Node)))
 	}
 	if updateAt(u) == nil {
 		u.State, u.EndedMs = pb.UpdateState_UPDATE_STATE_DONE, max(c.AtMs, 1)
-		d.event(c, Info, "update-done", d.s.Cluster.Name, "update %d is done", u.Id)
+		d.event(c, d.s.Cluster.Name, catalog.UpdateDone.With(u.Id))
 	}
 }
 
@@ -149,44 +148,43 @@ func (d *Database) updateEnd(c *pb.Command, k *pb.UpdateEnd) *pb.Result {
 	at := updateAt(u)
 	if k.Id != 0 {
 		if updatedNow(d.s, k.Node) == nil || u.Id != k.Id || at.Step != k.Step {
-			return refuse(pb.Code_CODE_STALE, "the update has already advanced")
+			return refuse(pb.Code_CODE_STALE, catalog.UpdateAdvanced.With())
 		}
-		d.updateStops(c, k.Why)
+		d.updateStops(c, k.CodedWhy.Text(k.Why))
 		return ok()
 	}
 	if u == nil || u.State != pb.UpdateState_UPDATE_STATE_GOES_ON && u.State != pb.UpdateState_UPDATE_STATE_STOPPED {
-		return refuse(pb.Code_CODE_REFUSED, "no update is in progress")
+		return refuse(pb.Code_CODE_REFUSED, catalog.NoUpdate.With())
 	}
-	u.State, u.Why, u.EndedMs = pb.UpdateState_UPDATE_STATE_CANCELLED, k.Why, max(c.AtMs, 1)
-	left := ""
+	u.State, u.Why, u.CodedWhy, u.EndedMs = pb.UpdateState_UPDATE_STATE_CANCELLED, k.Why, k.CodedWhy, max(c.AtMs, 1)
+	left := message.Text{}
 	if n := d.s.Nodes[at.Node]; draining(n) && !at.Kept {
-		left = fmt.Sprintf("; %s stays drained: use it again with `clusterctl node resume %s --failback`", n.Name, shell.Quote(n.Name))
+		left = catalog.StaysDrained.With(n.Name)
 	}
 	if at.Begun {
-		left += "; the command that was started there keeps running"
+		left = message.Concat(left, catalog.CommandKeepsRunning.With())
 	}
-	d.event(c, Warning, "update-cancelled", d.s.Cluster.Name, "update %d was cancelled%s%s", u.Id, withReason(k.Why), left)
+	d.event(c, d.s.Cluster.Name, catalog.UpdateCancelled.With(u.Id, withReason(k.CodedWhy.Text(k.Why)), left))
 	return ok()
 }
 
-func (d *Database) updateStops(c *pb.Command, why string) {
+func (d *Database) updateStops(c *pb.Command, why message.Text) {
 	u := d.s.Cluster.Update
-	u.State, u.Why, u.EndedMs = pb.UpdateState_UPDATE_STATE_STOPPED, why, max(c.AtMs, 1)
-	d.event(c, Warning, "update-stopped", d.nodeName(updateAt(u).Node),
-		"update %d has stopped at %s: %s. Continue with `clusterctl update run --resume`", u.Id, d.nodeName(updateAt(u).Node), why)
+	u.State, u.Why, u.CodedWhy, u.EndedMs = pb.UpdateState_UPDATE_STATE_STOPPED, why.String(), d.coded(why), max(c.AtMs, 1)
+	d.event(c, d.nodeName(updateAt(u).Node), catalog.UpdateStopped.With(u.Id, d.nodeName(updateAt(u).Node), why))
 }
 
 func (d *Database) updateResume(c *pb.Command, k *pb.UpdateResume) *pb.Result {
 	u := d.s.Cluster.Update
 	if u == nil || u.State != pb.UpdateState_UPDATE_STATE_STOPPED {
-		return refuse(pb.Code_CODE_REFUSED, "no update has stopped")
+		return refuse(pb.Code_CODE_REFUSED, catalog.NoStoppedUpdate.With())
 	}
 	at := updateAt(u)
-	u.State, u.Why, u.EndedMs = pb.UpdateState_UPDATE_STATE_GOES_ON, "", 0
-	how := "again at " + d.nodeName(at.Node)
+	u.State, u.Why, u.CodedWhy, u.EndedMs = pb.UpdateState_UPDATE_STATE_GOES_ON, "", nil, 0
+	how := catalog.AgainAtNode.With(d.nodeName(at.Node))
 	switch n := d.s.Nodes[at.Node]; {
 	case k.Skip:
-		how = "without " + d.nodeName(at.Node)
+		how = catalog.WithoutNode.With(d.nodeName(at.Node))
 	case at.Step >= pb.UpdateStep_UPDATE_STEP_WELL, at.Begun && drained(n): // the node's command has finished, or its result is still expected
 	case draining(n):
 		at.Step, at.Begun = pb.UpdateStep_UPDATE_STEP_DRAIN, false
@@ -194,7 +192,7 @@ func (d *Database) updateResume(c *pb.Command, k *pb.UpdateResume) *pb.Result {
 		at.Step, at.Begun = pb.UpdateStep_UPDATE_STEP_WAITS, false
 	}
 	at.SinceMs = max(c.AtMs, 1)
-	d.event(c, Info, "update-resumed", d.s.Cluster.Name, "update %d continues %s", u.Id, how)
+	d.event(c, d.s.Cluster.Name, catalog.UpdateResumed.With(u.Id, how))
 	if k.Skip {
 		d.updateTo(c, at, pb.UpdateStep_UPDATE_STEP_SKIPPED)
 	}
@@ -205,26 +203,26 @@ func (d *Database) updateBegun(c *pb.Command, k *pb.UpdateBegun) *pb.Result {
 	at := updatedNow(d.s, k.Node)
 	switch {
 	case at == nil || d.s.Cluster.Update.Id != k.Id || at.Step != pb.UpdateStep_UPDATE_STEP_COMMAND || at.Begun || at.Runs+1 != k.Run:
-		return refuse(pb.Code_CODE_STALE, "the command must not be started on node %d now", k.Node)
+		return refuse(pb.Code_CODE_STALE, catalog.UpdateCommandNotDue.With(k.Node))
 	case !drained(d.s.Nodes[k.Node]):
-		return refuse(pb.Code_CODE_REFUSED, "%s is not drained", d.nodeName(k.Node))
+		return refuse(pb.Code_CODE_REFUSED, catalog.UpdateNodeNotDrained.With(d.nodeName(k.Node)))
 	}
 	at.Begun, at.Runs, at.BootId, at.Exit, at.Output = true, k.Run, k.BootId, 0, ""
-	d.event(c, Info, "update-command", d.nodeName(k.Node), "the command of update %d runs on %s", k.Id, d.nodeName(k.Node))
+	d.event(c, d.nodeName(k.Node), catalog.UpdateCommand.With(k.Id, d.nodeName(k.Node)))
 	return ok()
 }
 
 func (d *Database) updateRan(c *pb.Command, k *pb.UpdateRan) *pb.Result {
 	at := updatedNow(d.s, k.Node)
 	if at == nil || d.s.Cluster.Update.Id != k.Id || !at.Begun || at.Runs != k.Run {
-		return refuse(pb.Code_CODE_STALE, "no result of a command is expected from node %d", k.Node)
+		return refuse(pb.Code_CODE_STALE, catalog.UpdateResultUnexpected.With(k.Node))
 	}
 	at.Begun, at.Exit, at.Output = false, k.Exit, k.Output[max(0, len(k.Output)-MaxUpdateOutput):]
 	switch {
 	case k.Fault != "":
-		d.updateStops(c, k.Fault)
+		d.updateStops(c, k.CodedFault.Text(k.Fault))
 	case k.Exit != 0:
-		d.updateStops(c, fmt.Sprintf("the command ended with exit status %d%s", k.Exit, withReason(lastLine(k.Output))))
+		d.updateStops(c, catalog.CommandExitStatus.With(k.Exit, withReason(message.Plain(lastLine(k.Output)))))
 	default:
 		d.updateTo(c, at, pb.UpdateStep_UPDATE_STEP_WELL)
 	}

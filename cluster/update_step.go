@@ -1,13 +1,14 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // updateSettles is how long a node must stay healthy after the command, because a shutdown that the command
@@ -44,75 +45,83 @@ func (c *Controller) update(in Input) []*pb.Command {
 		patience += time.Duration(u.LimitMs) * time.Millisecond // the node itself ends the command after its limit
 	}
 	if at.Step == pb.UpdateStep_UPDATE_STEP_DRAIN && n != nil && !draining(n) {
-		return []*pb.Command{updateStop(u, at, n.Name+" was resumed before the command ran there")}
+		return []*pb.Command{updateStop(u, at, catalog.ResumedBeforeCommand.With(n.Name))}
 	}
-	lacks := UpdateWaits(in.State)
+	lacks := CodedUpdateWaits(in.State)
 	stands, never := hasQuorumWithout(in, at.Node)
 	if at.Step <= pb.UpdateStep_UPDATE_STEP_DRAIN && n != nil && never && in.Now.Sub(c.updating.since) >= votesSettle {
 		return []*pb.Command{
-			updateStop(u, at, "without "+n.Name+" the cluster would have no majority, and would stop: give it a witness (`clusterctl quorum set`)"),
+			updateStop(u, at, catalog.UpdateNeedsWitness.With(n.Name)),
 		}
 	}
 	switch {
-	case lacks != "":
+	case !lacks.IsZero():
 		c.updating.well = time.Time{}
 	case n == nil:
 	case at.Step <= pb.UpdateStep_UPDATE_STEP_DRAIN && !stands:
-		lacks = "a voter is missing, and without " + n.Name + " the cluster would have no majority"
+		lacks = catalog.UpdateLacksVoter.With(n.Name)
 	case at.Step == pb.UpdateStep_UPDATE_STEP_WELL:
 		if c.updating.well.IsZero() {
 			c.updating.well = in.Now
 		}
 		if in.Now.Sub(c.updating.well) < updateSettles {
-			lacks = n.Name + " was healthy only briefly"
+			lacks = catalog.HealthyOnlyBriefly.With(n.Name)
 		}
 	}
 	switch {
-	case lacks == "":
+	case lacks.IsZero():
 		return []*pb.Command{{Kind: &pb.Command_UpdateAdvance{UpdateAdvance: &pb.UpdateAdvance{Id: u.Id, Node: at.Node, From: at.Step}}}}
 	case in.Now.Sub(c.updating.since) >= patience:
-		return []*pb.Command{updateStop(u, at, fmt.Sprintf("%s, for %v", lacks, patience))}
+		return []*pb.Command{updateStop(u, at, catalog.LastingFor.With(lacks, patience))}
 	}
 	return nil
 }
 
-func updateStop(u *pb.Update, at *pb.UpdateNode, why string) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_UpdateEnd{UpdateEnd: &pb.UpdateEnd{Id: u.Id, Node: at.Node, Step: at.Step, Why: why}}}
+func updateStop(u *pb.Update, at *pb.UpdateNode, why message.Text) *pb.Command {
+	return &pb.Command{Kind: &pb.Command_UpdateEnd{UpdateEnd: &pb.UpdateEnd{
+		Id: u.Id, Node: at.Node, Step: at.Step, Why: why.String(),
+		CodedWhy: messagepb.Of(why),
+	}}}
 }
 
 // UpdateWaits returns what a running update waits for, by the database, or an empty string.
 func UpdateWaits(s *pb.State) string {
+	return CodedUpdateWaits(s).String()
+}
+
+// CodedUpdateWaits is UpdateWaits for texts with codes.
+func CodedUpdateWaits(s *pb.State) message.Text {
 	u := s.Cluster.GetUpdate()
 	at := updateAt(u)
 	n := s.Nodes[at.GetNode()]
 	if n == nil || u.State != pb.UpdateState_UPDATE_STATE_GOES_ON {
-		return ""
+		return message.Text{}
 	}
 	switch {
 	case at.Step == pb.UpdateStep_UPDATE_STEP_DRAIN && !drained(n):
-		return n.Name + " is not drained yet" + withReason(n.Drain.GetWaits())
+		return catalog.NotDrainedYet.With(n.Name, withReason(n.Drain.GetCodedWaits().Text(n.Drain.GetWaits())))
 	case at.Step <= pb.UpdateStep_UPDATE_STEP_DRAIN:
 		for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 			if o := s.Nodes[id]; o != n && o.State != pb.NodeState_NODE_STATE_UP && !o.Leaving {
-				return o.Name + " is down, and the cluster must not lose another node"
+				return catalog.UpdateOtherNodeDown.With(o.Name)
 			}
 		}
 	case at.Step == pb.UpdateStep_UPDATE_STEP_COMMAND && n.State != pb.NodeState_NODE_STATE_UP:
-		return n.Name + " is down, and has not reported the result of the command"
+		return catalog.UpdateNodeDown.With(n.Name)
 	case at.Step == pb.UpdateStep_UPDATE_STEP_COMMAND:
-		return "the command runs on " + n.Name
+		return catalog.CommandRuns.With(n.Name)
 	case at.Step == pb.UpdateStep_UPDATE_STEP_WELL:
 		why := unhealthyReason(s, n)
-		if why == "" && u.Restarts && n.Facts.GetBootId() == at.BootId {
-			why = "it has not restarted"
+		if why.IsZero() && u.Restarts && n.Facts.GetBootId() == at.BootId {
+			why = catalog.HasNotRestarted.With()
 		}
-		if why != "" {
-			return n.Name + " is not healthy after the command: " + why
+		if !why.IsZero() {
+			return catalog.UnhealthyAfterCommand.With(n.Name, why)
 		}
 	case at.Step == pb.UpdateStep_UPDATE_STEP_RETURN && n.Returning != nil:
-		return n.Name + " is still getting its VMs and volumes back"
+		return catalog.GettingVMsBack.With(n.Name)
 	}
-	return ""
+	return message.Text{}
 }
 
 // hasQuorumWithout reports whether the cluster has a majority without a node. never is true if it would have
@@ -133,14 +142,14 @@ func hasQuorumWithout(in Input, node uint64) (stands, never bool) {
 }
 
 // unhealthyReason returns why a node is not ready to get its groups and volumes back, or an empty string.
-func unhealthyReason(s *pb.State, n *pb.Node) string {
+func unhealthyReason(s *pb.State, n *pb.Node) message.Text {
 	switch {
 	case n.State != pb.NodeState_NODE_STATE_UP:
-		return "it is down"
+		return catalog.IsDown.With()
 	case n.Unmonitored:
-		return "its clusterd does not answer"
+		return catalog.ItsClusterdSilent.With()
 	case quarantined(n):
-		return inQuarantine
+		return catalog.IsQuarantined.With()
 	}
 	var lacks []string
 	for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
@@ -156,9 +165,9 @@ func unhealthyReason(s *pb.State, n *pb.Node) string {
 		}
 	}
 	if len(lacks) > 0 {
-		return "it does not reach " + strings.Join(lacks, ", ")
+		return catalog.DoesNotReachVolume.With(message.ListOf(lacks, ", "))
 	}
-	return ""
+	return message.Text{}
 }
 
 // RunUpdate commits that the command of an update starts on this node, runs it, and reports the

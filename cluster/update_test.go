@@ -59,14 +59,14 @@ func TestUnhealthyNodeGetsNoFailback(t *testing.T) {
 	} {
 		s := up()
 		change(s)
-		if got := unhealthyReason(s, s.Nodes[1]); got != want {
+		if got := unhealthyReason(s, s.Nodes[1]).String(); got != want {
 			t.Errorf("it is not well since %q, want %q", got, want)
 		}
 	}
 	s := up() // a volume that is closed, or that no node reaches, does not make the node unhealthy
 	s.Volumes["V1"].Status = map[uint64]*pb.VolumeStatus{1: {State: "offline"}, 2: {State: "offline"}}
 	s.Volumes["V2"].Maintenance, s.Volumes["V2"].Status[1].State = true, "closed"
-	if got := unhealthyReason(s, s.Nodes[1]); got != "" {
+	if got := unhealthyReason(s, s.Nodes[1]).String(); got != "" {
 		t.Errorf("unhealthyReason with only closed or unreachable volumes = %q, want empty", got)
 	}
 }

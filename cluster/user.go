@@ -2,11 +2,10 @@ package cluster
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // UserRoles are the names of the user roles, indexed by role.
@@ -44,8 +43,7 @@ func CanHaveRole(s *pb.State, role pb.UserRole) error {
 		return err
 	}
 	if !listsUsers(s.GetCluster().GetTrust()) {
-		return errors.New("the certificate authority is from a version in which every user was an administrator: " +
-			"run `clusterctl trust rotate`, and then try again")
+		return catalog.AuthorityWithoutRoles.Err()
 	}
 	return nil
 }
@@ -71,6 +69,5 @@ func RoleOfUser(s *pb.State, user string, certificate []byte) (pb.UserRole, erro
 }
 
 func revoked(user string) error {
-	return fmt.Errorf("the certificate of %s was revoked: get another with `clusterctl user add` as root on a node, "+
-		"or with `clusterctl login` if you have a password", user)
+	return catalog.CertificateRevoked.Err(user)
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/quantity"
 	"quorate/internal/shell"
 	"quorate/resources"
@@ -33,12 +35,11 @@ func VirtualNetworkNamed(s *pb.State, name string) *pb.VirtualNetwork {
 // CheckName.
 func checkNetworkName(s *pb.State, name string) error {
 	if FormatOf(s) >= formatNames {
-		return CheckLabel(s, "virtual network", name)
+		return CodedCheckLabel(s, catalog.NounVirtualNetwork.With(), name)
 	}
 	for _, word := range strings.Split(name, " ") {
-		if err := CheckName("virtual network", word); err != nil || len(name) > maxName {
-			return fmt.Errorf("the name of a virtual network has 1 to %d characters, in words of letters, digits, '-', '_' and '.' with one space "+
-				"between them: %q does not", maxName, name)
+		if err := CodedCheckName(catalog.NounVirtualNetwork.With(), word); err != nil || len(name) > maxName {
+			return catalog.VirtualNetworkNameInvalid.Err(maxName, name)
 		}
 	}
 	return nil
@@ -46,7 +47,7 @@ func checkNetworkName(s *pb.State, name string) error {
 
 func checkBridge(name string) error {
 	if name == "" || len(name) > maxBridge || strings.ContainsAny(name, "/: \t\n") || name == "." || name == ".." {
-		return fmt.Errorf("the name of a bridge has 1 to %d characters, none of them a space, '/' or ':': %q does not", maxBridge, name)
+		return catalog.BridgeNameInvalid.Err(maxBridge, name)
 	}
 	return nil
 }
@@ -69,7 +70,7 @@ func (d *Database) virtualNetworkSet(c *pb.Command, k *pb.VirtualNetworkSet) *pb
 	}
 	vlan, trunk, err := changedVLANs(v, k)
 	if err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if v == nil {
 		v = &pb.VirtualNetwork{Name: k.Name}
@@ -94,10 +95,9 @@ func (d *Database) virtualNetworkSet(c *pb.Command, k *pb.VirtualNetworkSet) *pb
 	}
 	switch now := bridgesOf(d.s, v); {
 	case k.Add:
-		d.event(c, Info, "virtual-network-added", v.Name, "the virtual network %s was added, with the bridge %s", v.Name, now)
-	case now != was:
-		d.event(c, Info, "virtual-network-set", v.Name,
-			"the virtual network %s now uses the bridge %s, it was %s; running VMs are reconnected within seconds", v.Name, now, was)
+		d.event(c, v.Name, catalog.VirtualNetworkAdded.With(v.Name, now))
+	case now.String() != was.String():
+		d.event(c, v.Name, catalog.VirtualNetworkSet.With(v.Name, now, was))
 	}
 	return ok()
 }
@@ -113,7 +113,7 @@ func changedVLANs(v *pb.VirtualNetwork, k *pb.VirtualNetworkSet) (vlan uint32, t
 	}
 	for i, id := range append([]uint32{vlan}, trunk...) {
 		if id > quantity.MaxVLAN || id == 0 && i > 0 {
-			return 0, nil, fmt.Errorf("there is no VLAN %d: VLANs are numbered from 1 to %d", id, quantity.MaxVLAN)
+			return 0, nil, catalog.NoSuchVLAN.Err(id, quantity.MaxVLAN)
 		}
 	}
 	return vlan, trunk, nil
@@ -131,27 +131,26 @@ func (d *Database) maySetNetwork(v *pb.VirtualNetwork, k *pb.VirtualNetworkSet) 
 	bridges = slices.DeleteFunc(bridges, func(b string) bool { return b == "" })
 	switch {
 	case k.Add && v != nil:
-		return refuse(pb.Code_CODE_REFUSED, "a virtual network named %s already exists: change it with `clusterctl vnet set`", v.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.VirtualNetworkExists.With(v.Name))
 	case k.Add && k.Bridge == nil:
-		return refuse(pb.Code_CODE_INVALID, "the virtual network %s needs a bridge: name one with --bridge", k.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.VirtualNetworkNeedsBridge.With(k.Name))
 	case !k.Add && v == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND,
-			"there is no virtual network %q: see `clusterctl vnet list`, or make it with `clusterctl vnet add`", k.Name)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.VirtualNetworkNotMade.With(k.Name))
 	}
 	if err := checkNetworkName(d.s, k.Name); err != nil {
-		return refuse(pb.Code_CODE_INVALID, "%v", err)
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if k.Bridge != nil {
 		bridges = append(bridges, *k.Bridge)
 	}
 	for _, b := range bridges {
 		if err := checkBridge(b); err != nil {
-			return refuse(pb.Code_CODE_INVALID, "%v", err)
+			return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(k.Nodes)) {
 		if d.s.Nodes[id] == nil {
-			return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", id)
+			return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(id))
 		}
 	}
 	return nil
@@ -160,13 +159,13 @@ func (d *Database) maySetNetwork(v *pb.VirtualNetwork, k *pb.VirtualNetworkSet) 
 func (d *Database) virtualNetworkRemove(c *pb.Command, k *pb.VirtualNetworkRemove) *pb.Result {
 	v := VirtualNetworkNamed(d.s, k.Name)
 	if v == nil {
-		return notFound("virtual network", k.Name)
+		return notFound(catalog.NoSuchVirtualNetwork.With(k.Name))
 	}
 	if users := MachinesOn(d.s, v.Name); len(users) > 0 {
-		return refuse(pb.Code_CODE_REFUSED, "%s", UsedBy(v.Name, users))
+		return refuse(pb.Code_CODE_REFUSED, CodedUsedBy(v.Name, users))
 	}
 	delete(d.s.VirtualNetworks, v.Name)
-	d.event(c, Info, "virtual-network-removed", v.Name, "the virtual network %s was removed", v.Name)
+	d.event(c, v.Name, catalog.VirtualNetworkRemoved.With(v.Name))
 	return ok()
 }
 
@@ -182,21 +181,25 @@ func MachinesOn(s *pb.State, network string) (out []string) {
 
 // UsedBy returns the text that a virtual network cannot be removed because of these VMs.
 func UsedBy(network string, machines []string) string {
-	return fmt.Sprintf("the virtual network %s is used by %s: first assign them another network, in their settings while they are off",
-		network, strings.Join(machines, ", "))
+	return CodedUsedBy(network, machines).String()
+}
+
+// CodedUsedBy is UsedBy for texts with codes.
+func CodedUsedBy(network string, machines []string) message.Text {
+	return catalog.VirtualNetworkInUse.With(network, message.ListOf(machines, ", "))
 }
 
 // bridgesOf returns the bridge of a virtual network, with those that differ on some nodes, and its VLANs.
-func bridgesOf(s *pb.State, v *pb.VirtualNetwork) string {
-	out := v.Bridge
+func bridgesOf(s *pb.State, v *pb.VirtualNetwork) message.Text {
+	out := message.Plain(v.Bridge)
 	for _, id := range slices.Sorted(maps.Keys(v.Nodes)) {
-		out += fmt.Sprintf(", on %s %s", s.Nodes[id].GetName(), v.Nodes[id])
+		out = message.Concat(out, catalog.BridgeOnNode.With(s.Nodes[id].GetName(), v.Nodes[id]))
 	}
 	if v.Vlan != 0 {
-		out += fmt.Sprintf(", VLAN %d", v.Vlan)
+		out = message.Concat(out, catalog.WithVLAN.With(v.Vlan))
 	}
 	if len(v.Trunk) > 0 {
-		out += ", trunk " + quantity.VLANText(v.Trunk)
+		out = message.Concat(out, catalog.WithTrunk.With(quantity.VLANText(v.Trunk)))
 	}
 	return out
 }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 )
 
 func vnet(name, bridge string, nodes map[uint64]string) *pb.Command {
@@ -186,7 +187,7 @@ func TestNICsAreReported(t *testing.T) {
 	l := Local{Node: 1, Machines: map[string]LocalMachine{"sql": {Running: true}}}
 	step := func(want int) {
 		t.Helper()
-		out := report(l, g, pb.GroupState_GROUP_STATE_ONLINE, "")
+		out := report(l, g, pb.GroupState_GROUP_STATE_ONLINE, message.Text{})
 		if len(out) != want {
 			t.Fatalf("%d reports, want %d", len(out), want)
 		}

@@ -7,6 +7,9 @@ import (
 	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // Closed is the state, in the database, of a volume on a node that has closed it for maintenance or
@@ -95,16 +98,15 @@ func (d *Database) volumeMaintenance(c *pb.Command, k *pb.VolumeMaintenance) *pb
 	v := d.s.Volumes[k.Name]
 	switch {
 	case v == nil:
-		return notFound("volume", k.Name)
+		return notFound(catalog.NoSuchVolume.With(k.Name))
 	case !k.On:
 		return d.volumeOpened(c, v)
 	case v.Removing:
-		return refuse(pb.Code_CODE_REFUSED, "%s is being removed", v.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.VolumeBeingRemoved.With(v.Name))
 	case v.Maintenance:
 		return ok()
 	case v.MoveTo != 0:
-		return refuse(pb.Code_CODE_REFUSED, "the coordinator of %s is being moved to %s: wait until that has finished",
-			v.Name, d.nodeName(v.MoveTo))
+		return refuse(pb.Code_CODE_REFUSED, catalog.CoordinatorMoveInProgress.With(v.Name, d.nodeName(v.MoveTo)))
 	}
 	if res := refuseVolumeCopying(d.s, v.Name); res != nil {
 		return res
@@ -113,24 +115,22 @@ func (d *Database) volumeMaintenance(c *pb.Command, k *pb.VolumeMaintenance) *pb
 		return g.Migration != nil || g.Saving != nil || g.Saved != nil && g.Desire == pb.Desire_DESIRE_STARTED
 	}
 	if moving := machinesOn(d.s, v.Name, moves); len(moving) > 0 {
-		if why := describeFirst(d.s, d.s.Groups[moving[0]], "", opMigration, opSave, opStart); why != "" {
-			return refuse(pb.Code_CODE_REFUSED, "%s cannot be closed now: %s", v.Name, why)
+		if why := describeFirst(d.s, d.s.Groups[moving[0]], "", opMigration, opSave, opStart); !why.IsZero() {
+			return refuse(pb.Code_CODE_REFUSED, catalog.VolumeCannotClose.With(v.Name, why))
 		}
-		return refuse(pb.Code_CODE_REFUSED,
-			"%s is being moved or saved: wait until that has finished, or cancel it with `clusterctl migration cancel`", strings.Join(moving, ", "))
+		return refuse(pb.Code_CODE_REFUSED, catalog.VMMovingOrSaving.With(message.ListOf(moving, ", ")))
 	}
 	if k.Save && !k.Stop {
 		for _, name := range machinesOn(d.s, v.Name, func(g *pb.Group) bool { return !isStopped(g) }) {
 			if res := d.refuseSave(d.s.Groups[name]); res != nil {
-				res.Message += ". With --stop as well, it is stopped instead"
+				res.Message, res.CodedMessage = messagepb.Split(catalog.StopInstead.With(res.CodedMessage.Text(res.Message)))
 				return res
 			}
 		}
 	}
 	running := machinesOn(d.s, v.Name, func(g *pb.Group) bool { return !isStopped(g) })
 	if len(running) > 0 && !k.Stop && !k.Save {
-		return refuse(pb.Code_CODE_REFUSED, "VMs are running on %s: %s. Add --stop to stop them, or --save to save them",
-			v.Name, strings.Join(running, ", "))
+		return refuse(pb.Code_CODE_REFUSED, catalog.VMsRunOnVolume.With(v.Name, message.ListOf(running, ", ")))
 	}
 	v.Held = machinesOn(d.s, v.Name, func(g *pb.Group) bool { return g.Desire == pb.Desire_DESIRE_STARTED })
 	for _, name := range v.Held {
@@ -139,7 +139,7 @@ func (d *Database) volumeMaintenance(c *pb.Command, k *pb.VolumeMaintenance) *pb
 			d.beginSave(c, g, 0)
 			continue
 		}
-		d.cancelSave(c, g, "it will be stopped")
+		d.cancelSave(c, g, catalog.WillBeStopped.With())
 		g.Desire, g.HardStop, g.Restarts, g.NotBeforeMs = pb.Desire_DESIRE_STOPPED, false, 0, 0
 	}
 	held := "stopped"
@@ -148,16 +148,15 @@ func (d *Database) volumeMaintenance(c *pb.Command, k *pb.VolumeMaintenance) *pb
 	}
 	v.Maintenance = true
 	v.CloseEpoch++
-	d.event(c, d.warningUnlessPlanned(true), "volume-maintenance", v.Name,
-		"%s goes into maintenance%s", v.Name, withNames(held+" for that: ", v.Held))
+	d.eventAt(c, d.warningUnlessPlanned(true), v.Name, catalog.VolumeMaintenance.With(v.Name, withNames(catalog.ListHeld.With(held), v.Held)))
 	return ok()
 }
 
-func withNames(what string, names []string) string {
+func withNames(what message.Text, names []string) message.Text {
 	if len(names) == 0 {
-		return ""
+		return message.Text{}
 	}
-	return "; " + what + strings.Join(names, ", ")
+	return catalog.LabelledList.With(what, message.ListOf(names, ", "))
 }
 
 // volumeOpened ends the maintenance of a volume, or cancels its removal. If its coordinator had
@@ -188,13 +187,13 @@ func (d *Database) volumeOpened(c *pb.Command, v *pb.Volume) *pb.Result {
 	})
 	for _, name := range v.Held {
 		if g := d.s.Groups[name]; g != nil {
-			d.cancelSave(c, g, "the maintenance of its volume was ended")
+			d.cancelSave(c, g, catalog.MaintenanceWasEnded.With())
 			d.recordStart(g)
 			g.Desire = pb.Desire_DESIRE_STARTED
 			d.allowStart(g)
 		}
 	}
-	d.event(c, Info, "volume-maintenance", v.Name, "%s is in use again%s", v.Name, withNames("started again: ", v.Held))
+	d.event(c, v.Name, catalog.VolumeMaintenanceEnded.With(v.Name, withNames(catalog.ListStartedAgain.With(), v.Held)))
 	v.Held = nil
 	return ok()
 }
@@ -226,11 +225,10 @@ func (d *Database) beginDiskFence(c *pb.Command, v *pb.Volume, n *pb.Node) {
 func (d *Database) volumeRemove(c *pb.Command, k *pb.VolumeRemove) *pb.Result {
 	v := d.s.Volumes[k.Name]
 	if v == nil {
-		return notFound("volume", k.Name)
+		return notFound(catalog.NoSuchVolume.With(k.Name))
 	}
 	if on := machinesOn(d.s, v.Name, func(*pb.Group) bool { return true }); len(on) > 0 {
-		return refuse(pb.Code_CODE_REFUSED, "VMs are on %s: %s. Remove them from the cluster first with `clusterctl vm remove`",
-			v.Name, strings.Join(on, ", "))
+		return refuse(pb.Code_CODE_REFUSED, catalog.VolumeHasVMs.With(v.Name, message.ListOf(on, ", ")))
 	}
 	if res := refuseVolumeCopying(d.s, v.Name); res != nil {
 		return res
@@ -239,14 +237,12 @@ func (d *Database) volumeRemove(c *pb.Command, k *pb.VolumeRemove) *pb.Result {
 	case v.Removing:
 		return ok()
 	case v.MoveTo != 0:
-		return refuse(pb.Code_CODE_REFUSED, "the coordinator of %s is being moved to %s: wait until that has finished",
-			v.Name, d.nodeName(v.MoveTo))
+		return refuse(pb.Code_CODE_REFUSED, catalog.CoordinatorMoveInProgress.With(v.Name, d.nodeName(v.MoveTo)))
 	case !v.Maintenance:
 		v.CloseEpoch++
 	}
 	v.Removing = true
-	d.event(c, d.warningUnlessPlanned(true), "volume-removing", v.Name,
-		"%s will be removed from the cluster", v.Name)
+	d.eventAt(c, d.warningUnlessPlanned(true), v.Name, catalog.VolumeRemoving.With(v.Name))
 	return ok()
 }
 
@@ -255,9 +251,9 @@ func (d *Database) volumeRemoved(c *pb.Command, k *pb.VolumeRemoved) *pb.Result 
 	v := d.s.Volumes[k.Name]
 	switch {
 	case v == nil:
-		return notFound("volume", k.Name)
+		return notFound(catalog.NoSuchVolume.With(k.Name))
 	case !v.Removing || v.CloseEpoch != k.CloseEpoch || !IsClosed(d.s, v):
-		return refuse(pb.Code_CODE_STALE, "%s is not closed on every node", v.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.VolumeNotClosed.With(v.Name))
 	}
 	delete(d.s.Volumes, v.Name)
 	d.abandonStorageMoves(c, v.Name)
@@ -265,8 +261,7 @@ func (d *Database) volumeRemoved(c *pb.Command, k *pb.VolumeRemoved) *pb.Result 
 	if disk := d.s.Disks[v.Disk]; disk != nil {
 		disk.Role, disk.Claim = pb.DiskRole_DISK_ROLE_AVAILABLE, nil
 	}
-	d.event(c, d.warningUnlessPlanned(true), "volume-removed", v.Name,
-		"%s was removed from the cluster: its data is still on %s%s", v.Name, d.s.Disks[v.Disk].GetName(), v.Directory)
+	d.eventAt(c, d.warningUnlessPlanned(true), v.Name, catalog.VolumeRemoved.With(v.Name, d.s.Disks[v.Disk].GetName(), v.Directory))
 	return ok()
 }
 
@@ -345,7 +340,8 @@ func ClosingWaits(s *pb.State, v *pb.Volume) string {
 		case n.State == pb.NodeState_NODE_STATE_DOWN && !fencedWhereReached(s, n):
 			parts = append(parts, n.Name+" is not fenced yet")
 		case n.State == pb.NodeState_NODE_STATE_UP && !closedOn(v, n):
-			parts = append(parts, fmt.Sprintf("%s has not closed it%s", n.Name, withReason(v.Status[id].GetReason())))
+			parts = append(parts,
+				fmt.Sprintf("%s has not closed it%s", n.Name, withReason(v.Status[id].GetCodedReason().Text(v.Status[id].GetReason()))))
 		}
 	}
 	return strings.Join(parts, "; ")

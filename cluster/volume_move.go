@@ -1,12 +1,13 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 )
 
 // A planned move of the coordinator of a volume has two commands. VolumeMove records the next
@@ -18,29 +19,27 @@ func (d *Database) volumeMove(c *pb.Command, k *pb.VolumeMove) *pb.Result {
 	v := d.s.Volumes[k.Name]
 	switch {
 	case v == nil:
-		return notFound("volume", k.Name)
+		return notFound(catalog.NoSuchVolume.With(k.Name))
 	case v.Directory != "":
 		return refuseDirectory(v)
 	case d.s.Nodes[k.To] == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.To)
+		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.To))
 	case k.Epoch != 0 && k.Epoch != v.Epoch:
-		return stale("volume "+v.Name, v.Epoch, k.Epoch)
+		return stale(catalog.NamedVolume.With(v.Name), v.Epoch, k.Epoch)
 	case v.Coordinator == k.To && v.MoveTo == 0:
-		return refuse(pb.Code_CODE_REFUSED, "%s already coordinates %s", d.nodeName(k.To), v.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.AlreadyCoordinates.With(d.nodeName(k.To), v.Name))
 	case v.MoveTo == k.To:
 		return ok()
 	case wantsClosed(v):
-		return refuse(pb.Code_CODE_REFUSED, "%s is in maintenance, or is being removed, and has no coordinator", v.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.VolumeWithoutCoordinator.With(v.Name))
 	case v.MoveTo != 0:
-		return refuse(pb.Code_CODE_REFUSED, "the coordinator of %s is already being moved to %s: wait until that has finished",
-			v.Name, d.nodeName(v.MoveTo))
+		return refuse(pb.Code_CODE_REFUSED, catalog.CoordinatorAlreadyMoving.With(v.Name, d.nodeName(v.MoveTo)))
 	case !d.up(v.Coordinator):
-		return refuse(pb.Code_CODE_REFUSED, "%s, which coordinates %s, is not up: the cluster gives the volume to another as soon as it "+
-			"is fenced", d.nodeName(v.Coordinator), v.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.CoordinatorDown.With(d.nodeName(v.Coordinator), v.Name))
 	case !d.up(k.To) || d.s.Nodes[k.To].Leaving:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not up, or is being removed, and cannot coordinate %s", d.nodeName(k.To), v.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NewCoordinatorNotUp.With(d.nodeName(k.To), v.Name))
 	case !hasPath(v.Status[k.To]):
-		return refuse(pb.Code_CODE_REFUSED, "%s has lost its path to %s and cannot coordinate it", d.nodeName(k.To), v.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NewCoordinatorWithoutPath.With(d.nodeName(k.To), v.Name))
 	}
 	if res := d.refuseDraining(k.To); res != nil {
 		return res
@@ -51,8 +50,7 @@ func (d *Database) volumeMove(c *pb.Command, k *pb.VolumeMove) *pb.Result {
 		}
 	}
 	v.MoveTo = k.To
-	d.event(c, Info, "volume-move", v.Name, "the coordinator of %s will be %s instead of %s: %s",
-		v.Name, d.nodeName(k.To), d.nodeName(v.Coordinator), k.Reason)
+	d.event(c, v.Name, catalog.VolumeMove.With(v.Name, d.nodeName(k.To), d.nodeName(v.Coordinator), k.CodedReason.Text(k.Reason)))
 	return ok()
 }
 
@@ -60,13 +58,13 @@ func (d *Database) volumeReleased(c *pb.Command, k *pb.VolumeReleased) *pb.Resul
 	v, n := d.s.Volumes[k.Name], d.s.Nodes[k.Node]
 	switch {
 	case v == nil:
-		return notFound("volume", k.Name)
+		return notFound(catalog.NoSuchVolume.With(k.Name))
 	case n == nil || n.Epoch != k.NodeEpoch || n.State != pb.NodeState_NODE_STATE_UP:
-		return refuse(pb.Code_CODE_STALE, "the release by node %d is of epoch %d, which has ended", k.Node, k.NodeEpoch)
+		return refuse(pb.Code_CODE_STALE, catalog.ReleaseOfEndedEpoch.With(k.Node, k.NodeEpoch))
 	case v.Epoch != k.Epoch || v.Coordinator != k.Node:
-		return stale("volume "+v.Name, v.Epoch, k.Epoch)
+		return stale(catalog.NamedVolume.With(v.Name), v.Epoch, k.Epoch)
 	case v.MoveTo == 0:
-		return refuse(pb.Code_CODE_REFUSED, "no move of the coordinator of %s is in progress", v.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NoCoordinatorMove.With(v.Name))
 	}
 	d.recordVolumeMove(v.Name, n.Id, v.MoveTo)
 	v.Coordinator, v.MoveTo = v.MoveTo, 0
@@ -74,7 +72,7 @@ func (d *Database) volumeReleased(c *pb.Command, k *pb.VolumeReleased) *pb.Resul
 	if len(k.Session) > 0 {
 		v.Unsettled, v.Session = n.Id, k.Session
 	}
-	d.event(c, Info, "volume-moved", v.Name, "%s is now coordinated by %s: %s has released it", v.Name, d.nodeName(v.Coordinator), n.Name)
+	d.event(c, v.Name, catalog.VolumeMovedReleased.With(v.Name, d.nodeName(v.Coordinator), n.Name))
 	return ok()
 }
 
@@ -84,8 +82,7 @@ func (d *Database) cancelVolumeMoves(c *pb.Command, node uint64) {
 		if v := d.s.Volumes[name]; v.MoveTo == node {
 			v.MoveTo = 0
 			v.Epoch++
-			d.event(c, Warning, "volume-stays", name, "%s is still coordinated by %s: %s went down before it took over",
-				name, d.nodeName(v.Coordinator), d.nodeName(node))
+			d.event(c, name, catalog.VolumeStays.With(name, d.nodeName(v.Coordinator), d.nodeName(node)))
 		}
 	}
 }
@@ -110,8 +107,9 @@ func (c *Controller) handOver(in Input) []*pb.Command {
 			continue
 		}
 		if to := c.coordinator(in, v, have); to != 0 && v.Status[to].GetState() == "direct" {
+			reason := catalog.LostItsPath.With(in.State.Nodes[v.Coordinator].Name)
 			out = append(out, &pb.Command{Kind: &pb.Command_VolumeMove{VolumeMove: &pb.VolumeMove{
-				Name: name, To: to, Epoch: v.Epoch, Reason: in.State.Nodes[v.Coordinator].Name + " has lost its path to it",
+				Name: name, To: to, Epoch: v.Epoch, Reason: reason.String(), CodedReason: messagepb.Of(reason),
 			}}})
 		}
 	}
@@ -160,9 +158,10 @@ func (c *Controller) spreadVolumes(in Input) []*pb.Command {
 		}
 		for _, to := range slices.Sorted(maps.Keys(count)) {
 			if from-count[to] >= 2 && v.Status[to].GetState() == "direct" && fewest(count, to) {
+				reason := catalog.CoordinatorsUneven.With(in.State.Nodes[v.Coordinator].Name, from, in.State.Nodes[to].Name, count[to])
 				return []*pb.Command{{Kind: &pb.Command_VolumeMove{VolumeMove: &pb.VolumeMove{
 					Name: name, To: to, Epoch: v.Epoch,
-					Reason: fmt.Sprintf("%s coordinates %d volumes, %s %d", in.State.Nodes[v.Coordinator].Name, from, in.State.Nodes[to].Name, count[to]),
+					Reason: reason.String(), CodedReason: messagepb.Of(reason),
 				}}}}
 			}
 		}

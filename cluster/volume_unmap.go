@@ -4,8 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/quantity"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
 )
 
 const (
@@ -45,19 +44,18 @@ func (d *Database) volumeUnmap(c *pb.Command, k *pb.VolumeUnmap) *pb.Result {
 	v := d.s.Volumes[k.Name]
 	switch {
 	case v == nil:
-		return notFound("volume", k.Name)
+		return notFound(catalog.NoSuchVolume.With(k.Name))
 	case v.Directory != "":
-		return refuse(pb.Code_CODE_INVALID, "%s is in %s: trim that file system with its own tools", v.Name, v.Directory)
+		return refuse(pb.Code_CODE_INVALID, catalog.UnmapOfDirectory.With(v.Name, v.Directory))
 	case k.Rate != 0 && (k.Rate < minUnmapRate || k.Rate > maxUnmapRate):
-		return refuse(pb.Code_CODE_INVALID, "the rate of %d bytes per second must be from %s/s to %s/s",
-			k.Rate, quantity.Text(minUnmapRate), quantity.Text(maxUnmapRate))
+		return refuse(pb.Code_CODE_INVALID, catalog.UnmapRateRange.With(k.Rate, minUnmapRate, maxUnmapRate))
 	case k.Rate != 0 && k.Disk != v.Disk:
-		return refuse(pb.Code_CODE_STALE, "%s is no longer on the disk that was tested: try again", v.Name)
+		return refuse(pb.Code_CODE_STALE, catalog.VolumeDiskChanged.With(v.Name))
 	case k.Rate == v.UnmapRate:
 	case k.Rate == 0:
-		d.event(c, Info, "volume-unmap", v.Name, "%s no longer returns free space to the SAN", v.Name)
+		d.event(c, v.Name, catalog.VolumeUnmapOff.With(v.Name))
 	default:
-		d.event(c, Info, "volume-unmap", v.Name, "%s returns free space to the SAN, at up to %s/s", v.Name, quantity.Text(k.Rate))
+		d.event(c, v.Name, catalog.VolumeUnmapOn.With(v.Name, k.Rate))
 	}
 	v.UnmapRate, v.UnmapFenceable = k.Rate, k.Fenceable && k.Rate != 0
 	return ok()
@@ -66,8 +64,7 @@ func (d *Database) volumeUnmap(c *pb.Command, k *pb.VolumeUnmap) *pb.Result {
 // recordUnmapStatus records a report of the volume's coordinator.
 func (d *Database) recordUnmapStatus(c *pb.Command, v *pb.Volume, st *pb.UnmapStatus) {
 	if st.Fault != "" && v.UnmapStatus.GetFault() == "" {
-		d.event(c, Warning, "volume-unmap", v.Name, "%s cannot return free space to the SAN: %s. The coordinator retries; "+
-			"to test the SAN again, run `clusterctl csv unmap on %s`", v.Name, st.Fault, shell.Quote(v.Name))
+		d.event(c, v.Name, catalog.VolumeUnmapFailed.With(v.Name, st.Fault))
 	}
 	v.UnmapStatus = st
 }

@@ -1,14 +1,14 @@
 package cluster
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/mutant"
 )
 
@@ -73,17 +73,17 @@ func checkWatch(w *pb.Watch) error {
 	case w == nil:
 		return nil
 	case !w.Agent && !w.Disk && !w.Qemu && w.Service == "":
-		return fmt.Errorf("nothing is watched: name the agent, the disk, qemu or a service")
+		return catalog.WatchEmpty.Err()
 	case len(w.Service) > maxService || strings.ContainsAny(w.Service, "\n\x00"):
-		return fmt.Errorf("the service to watch must be one line of at most %d bytes", maxService)
+		return catalog.WatchedServiceInvalid.Err(maxService)
 	case after < minWatchAfter || after > maxWatchAfter:
-		return fmt.Errorf("a failure must last from %v to %v before an action is taken, not %v", minWatchAfter, maxWatchAfter, after)
+		return catalog.WatchDelayRange.Err(minWatchAfter, maxWatchAfter, after)
 	case w.Act != pb.WatchAct_WATCH_ACT_EVENT && w.Act != pb.WatchAct_WATCH_ACT_RESET && w.Act != pb.WatchAct_WATCH_ACT_MOVE:
-		return fmt.Errorf("the action must be event, reset or move")
+		return catalog.WatchActionInvalid.Err()
 	case w.MaxActs > maxWatchActs:
-		return fmt.Errorf("at most %d resets or moves can be counted, not %d", maxWatchActs, w.MaxActs)
+		return catalog.WatchLimitTooHigh.Err(maxWatchActs, w.MaxActs)
 	case period < time.Minute || period > maxWatchPeriod:
-		return fmt.Errorf("resets and moves are counted within %v to %v, not within %v", time.Minute, maxWatchPeriod, period)
+		return catalog.WatchPeriodRange.Err(time.Minute, maxWatchPeriod, period)
 	}
 	return nil
 }
@@ -106,35 +106,35 @@ func healthAfter(was pb.Health, bad, after time.Duration) pb.Health {
 func healthOf(w *pb.Watch, was *pb.GuestHealth, g LocalGuest) (now *pb.GuestHealth, due bool) {
 	after := WatchAfter(w)
 	now = &pb.GuestHealth{}
-	var failed []string
-	is := func(was pb.Health, what string, bad time.Duration) pb.Health {
+	var failed []message.Text
+	is := func(was pb.Health, what message.Text, bad time.Duration) pb.Health {
 		h := healthAfter(was, bad, after)
 		if h == pb.Health_HEALTH_FAILED {
-			failed = append(failed, fmt.Sprintf("%s for %v", what, after))
+			failed = append(failed, catalog.CauseForTime.With(what, after))
 			due = due || bad >= after
 		}
 		return h
 	}
-	now.Qemu = is(max(was.GetQemu(), pb.Health_HEALTH_WELL), "QEMU has not answered", g.Hung)
+	now.Qemu = is(max(was.GetQemu(), pb.Health_HEALTH_WELL), catalog.QEMUSilent.With(), g.Hung)
 	if w.Disk {
-		now.Disk = is(max(was.GetDisk(), pb.Health_HEALTH_WELL), "its disk has not answered", g.DiskSilent)
+		now.Disk = is(max(was.GetDisk(), pb.Health_HEALTH_WELL), catalog.DiskSilent.With(), g.DiskSilent)
 	}
 	if g.Unseen {
 		now.Agent, now.Service = was.GetAgent(), was.GetService()
 	}
 	if g.Agent && w.Agent {
-		now.Agent = is(was.GetAgent(), "its guest agent has not answered", g.Silent)
+		now.Agent = is(was.GetAgent(), catalog.GuestAgentSilent.With(), g.Silent)
 	}
 	if g.Agent && w.Service != "" && g.Blind != "" {
-		failed = append(failed, fmt.Sprintf("%s cannot be watched: %s", w.Service, g.Blind))
+		failed = append(failed, catalog.ServiceNotWatchable.With(w.Service, g.Blind))
 	}
 	if g.Agent && w.Service != "" {
 		now.Service = was.GetService()
 		if g.Silent == 0 && (g.ServiceWell || g.ServiceDown > 0) { // otherwise the service's state is unknown
-			now.Service = is(was.GetService(), w.Service+" has been unhealthy", g.ServiceDown)
+			now.Service = is(was.GetService(), catalog.ServiceUnhealthy.With(w.Service), g.ServiceDown)
 		}
 	}
-	now.Detail = strings.Join(failed, ", and ")
+	now.Detail, now.CodedDetail = messagepb.Split(message.Join(failed, ", and "))
 	return now, due
 }
 
@@ -146,9 +146,9 @@ func (v *migrationPlanner) watched(g *pb.Group, m LocalMachine) []Action {
 	case w == nil || m.Guest == nil:
 		return nil
 	case g.Migration != nil && m.Guest.Hung >= WatchAfter(w): // the migration cannot make progress either
-		return []Action{endMove(g, "QEMU does not answer")}
+		return []Action{endMove(g, catalog.QEMUDoesNotAnswer.With())}
 	case g.Saving != nil && m.Guest.Hung >= WatchAfter(w):
-		return []Action{endSave(g, "QEMU does not answer")}
+		return []Action{endSave(g, catalog.QEMUDoesNotAnswer.With())}
 	case g.Migration != nil || g.Saving != nil || activeStorageMove(g) != nil:
 		return nil
 	}
@@ -160,14 +160,15 @@ func (v *migrationPlanner) watched(g *pb.Group, m LocalMachine) []Action {
 	if due {
 		act, to, not := v.chooseResponse(g, now, m.Running)
 		if act != pb.WatchAct_WATCH_ACT_EVENT {
-			return []Action{AnswerWatch{Group: g.Name, Epoch: g.Epoch, Act: act, To: to, Why: now.Detail}}
+			why := now.CodedDetail.Text(now.Detail)
+			return []Action{AnswerWatch{Group: g.Name, Epoch: g.Epoch, Act: act, To: to, Why: why.String(), CodedWhy: why}}
 		}
-		now.Detail += not
+		now.Detail, now.CodedDetail = messagepb.Split(message.Concat(now.CodedDetail.Text(now.Detail), not))
 	} else if now.Qemu == max(was.Qemu, pb.Health_HEALTH_WELL) && now.Agent == was.Agent && now.Disk == was.Disk &&
 		now.Service == was.Service && (now.Detail == "") == (was.Detail == "") {
 		return nil
 	}
-	if proto.Equal(now, was) {
+	if messagepb.EqualWithoutCodes(now, was) {
 		return nil
 	}
 	return []Action{
@@ -181,43 +182,43 @@ func (v *migrationPlanner) watched(g *pb.Group, m LocalMachine) []Action {
 
 // chooseResponse returns the action for a VM that has failed a health check. not is the reason why there is
 // no action although the policy asks for one.
-func (v *migrationPlanner) chooseResponse(g *pb.Group, now *pb.GuestHealth, runs bool) (act pb.WatchAct, to uint64, not string) {
+func (v *migrationPlanner) chooseResponse(g *pb.Group, now *pb.GuestHealth, runs bool) (act pb.WatchAct, to uint64, not message.Text) {
 	w := g.Policy.Watch
 	acts, period := WatchLimit(w)
 	recent := AnswersOf(g, v.l.WallMS)
 	disk, hung := now.Disk == pb.Health_HEALTH_FAILED, now.Qemu == pb.Health_HEALTH_FAILED
 	switch {
 	case w.Act == pb.WatchAct_WATCH_ACT_EVENT:
-		return 0, 0, ""
+		return 0, 0, message.Text{}
 	case disarmed(v.s) != nil:
-		return 0, 0, "; the cluster is disarmed"
+		return 0, 0, catalog.ButDisarmed.With()
 	case len(recent) >= acts:
-		return 0, 0, fmt.Sprintf("; it was reset or moved %d times within %v, which is the limit", len(recent), period)
+		return 0, 0, catalog.ButWatchLimit.With(len(recent), period)
 	case w.Act == pb.WatchAct_WATCH_ACT_RESET && hung:
-		return pb.WatchAct_WATCH_ACT_RESTART_HERE, 0, ""
+		return pb.WatchAct_WATCH_ACT_RESTART_HERE, 0, message.Text{}
 	case w.Act == pb.WatchAct_WATCH_ACT_RESET && (disk || !runs):
-		return 0, 0, "; a reset cannot repair its disk"
+		return 0, 0, catalog.ButResetUseless.With()
 	case w.Act == pb.WatchAct_WATCH_ACT_RESET:
-		return pb.WatchAct_WATCH_ACT_RESET, 0, ""
+		return pb.WatchAct_WATCH_ACT_RESET, 0, message.Text{}
 	}
 	p := newPlanner(v.s, v.holdings, v.l.WallMS)
 	moved := len(recent) > 0 && recent[len(recent)-1].Act == pb.WatchAct_WATCH_ACT_MOVE
 	if runs && !disk && !hung && !moved {
 		if how, to, _ := p.place(g, LeaveLive); how == LeaveLive {
-			return pb.WatchAct_WATCH_ACT_MOVE, to, ""
+			return pb.WatchAct_WATCH_ACT_MOVE, to, message.Text{}
 		}
 	}
 	stays := failedTooOften(v.s, g, v.l.WallMS)
 	if how, to, _ := p.place(g, LeaveStart); how == LeaveStart && !stays {
-		return pb.WatchAct_WATCH_ACT_RESTART, to, ""
+		return pb.WatchAct_WATCH_ACT_RESTART, to, message.Text{}
 	}
 	switch {
 	case hung: // a restart on the same node cannot make it worse
-		return pb.WatchAct_WATCH_ACT_RESTART_HERE, 0, ""
+		return pb.WatchAct_WATCH_ACT_RESTART_HERE, 0, message.Text{}
 	case stays:
-		return 0, 0, "; it has reached the limit of its failovers"
+		return 0, 0, catalog.ButFailoverLimit.With()
 	}
-	return 0, 0, "; no other node can run it"
+	return 0, 0, catalog.ButNoOtherNode.With()
 }
 
 // AnswersOf returns the responses to failed health checks of a VM within the period of its policy.
@@ -241,20 +242,20 @@ func (d *Database) groupHealth(c *pb.Command, k *pb.GroupHealth) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case g.Epoch != k.Epoch:
-		return stale("group "+g.Name, g.Epoch, k.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	case g.Policy.GetWatch() == nil || k.Health == nil:
-		return refuse(pb.Code_CODE_REFUSED, "nothing in %s is watched", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NothingWatched.With(g.Name))
 	}
 	was := g.Health.GetDetail()
 	g.Health = k.Health
 	switch {
 	case was == k.Health.Detail:
 	case k.Health.Detail != "":
-		d.event(c, Error, "guest-failed", g.Name, "%s on %s is unhealthy: %s", g.Name, d.nodeName(g.Owner), k.Health.Detail)
+		d.event(c, g.Name, catalog.GuestFailed.With(g.Name, d.nodeName(g.Owner), k.Health.CodedDetail.Text(k.Health.Detail)))
 	default:
-		d.event(c, Info, "guest-well", g.Name, "%s on %s is healthy again", g.Name, d.nodeName(g.Owner))
+		d.event(c, g.Name, catalog.GuestWell.With(g.Name, d.nodeName(g.Owner)))
 	}
 	return ok()
 }
@@ -264,39 +265,37 @@ func (d *Database) groupAnswer(c *pb.Command, k *pb.GroupAnswer) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
-		return notFound("group", k.Name)
+		return notFound(catalog.NoSuchGroup.With(k.Name))
 	case g.Epoch != k.Epoch:
-		return stale("group "+g.Name, g.Epoch, k.Epoch)
+		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	case disarmed(d.s) != nil && !mutant.On("acts while disarmed"):
-		return refuse(pb.Code_CODE_REFUSED, "the cluster is disarmed: %s is left as it is", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.DisarmedLeftAsItIs.With(g.Name))
 	case g.Policy.GetWatch() == nil, g.Desire != pb.Desire_DESIRE_STARTED, g.Migration != nil, g.Saving != nil, g.Saved != nil,
 		g.Control != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not watched, or another operation on it is in progress", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, catalog.NotWatchedOrBusy.With(g.Name))
 	}
 	recent := AnswersOf(g, c.AtMs)
 	if acts, period := WatchLimit(g.Policy.Watch); len(recent) >= acts {
-		return refuse(pb.Code_CODE_REFUSED, "%s was reset or moved %d times within %v, which is the limit", g.Name, len(recent), period)
+		return refuse(pb.Code_CODE_REFUSED, catalog.WatchLimitReached.With(g.Name, len(recent), period))
 	}
 	switch k.Act {
 	case pb.WatchAct_WATCH_ACT_RESET:
 		g.Health = nil
-		d.event(c, Warning, "guest-reset", g.Name, "%s is reset on %s: %s", g.Name, d.nodeName(g.Owner), k.Why)
+		d.event(c, g.Name, catalog.GuestReset.With(g.Name, d.nodeName(g.Owner), k.CodedWhy.Text(k.Why)))
 	case pb.WatchAct_WATCH_ACT_MOVE:
 		if res := d.migrationStart(c, &pb.MigrationStart{Group: g.Name, To: k.To}); res.Code != pb.Code_CODE_OK {
 			return res
 		}
 		g.Health = resetHealth(g.Health)
-		d.event(c, Warning, "guest-moved", g.Name, "%s is moving to %s, because it is unhealthy on %s: %s",
-			g.Name, d.nodeName(k.To), d.nodeName(g.Owner), k.Why)
+		d.event(c, g.Name, catalog.GuestMoved.With(g.Name, d.nodeName(k.To), d.nodeName(g.Owner), k.CodedWhy.Text(k.Why)))
 	case pb.WatchAct_WATCH_ACT_RESTART:
 		g.Health, g.Restarts = nil, maxRestarts-1 // the exit of the VM's process counts as the last failure before it fails over
-		d.event(c, Warning, "guest-restarted", g.Name, "%s is being stopped on %s, to start on another node: %s",
-			g.Name, d.nodeName(g.Owner), k.Why)
+		d.event(c, g.Name, catalog.GuestRestartedElsewhere.With(g.Name, d.nodeName(g.Owner), k.CodedWhy.Text(k.Why)))
 	case pb.WatchAct_WATCH_ACT_RESTART_HERE:
 		g.Health, g.Restarts = nil, 0
-		d.event(c, Warning, "guest-restarted", g.Name, "%s is being restarted on %s: %s", g.Name, d.nodeName(g.Owner), k.Why)
+		d.event(c, g.Name, catalog.GuestRestarted.With(g.Name, d.nodeName(g.Owner), k.CodedWhy.Text(k.Why)))
 	default:
-		return refuse(pb.Code_CODE_INVALID, "the command for %s names no valid action", g.Name)
+		return refuse(pb.Code_CODE_INVALID, catalog.WatchActionMissing.With(g.Name))
 	}
 	g.Answers = append(recent, &pb.WatchAnswer{AtMs: c.AtMs, Act: k.Act, Epoch: g.Epoch})
 	return ok()

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/notes"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // witnessLostAfter is how long the witness must be without a host before an event is logged. A takeover, or a
@@ -34,10 +37,7 @@ func (w *WitnessWatch) Step(now time.Time, s *pb.State, host uint64, reason stri
 		return nil
 	}
 	name := cmp.Or(s.Disks[s.Quorum.WitnessDisk].GetName(), s.Quorum.WitnessShare)
-	return &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{
-		Level: Error, Kind: witnessLost, Subject: name,
-		Text: "the witness on " + name + " is lost: no node can host it, and its vote does not count" + withReason(reason),
-	}}}
+	return notes.Command(name, catalog.WitnessLost.With(name, withReason(message.Plain(reason))))
 }
 
 // witnessLossReported reports whether the newest event about the witness is that it is lost.

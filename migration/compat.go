@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // Severity distinguishes errors, which prevent a migration, from warnings.
@@ -23,6 +24,8 @@ type Finding struct {
 	What string
 	// Text describes the problem and a solution.
 	Text string
+	// CodedText is Text with its code.
+	CodedText message.Text
 }
 
 // Needs describes a VM's requirements on its target node.
@@ -74,65 +77,60 @@ type CPUVerdict struct {
 // Check returns everything that affects a migration from one node to another, errors first.
 func Check(m Needs, from, to NodeFacts) []Finding {
 	var all []Finding
-	add := func(s Severity, what, format string, args ...any) {
-		all = append(all, Finding{s, what, fmt.Sprintf(format, args...)})
+	add := func(s Severity, what string, text message.Text) {
+		all = append(all, Finding{Severity: s, What: what, Text: text.String(), CodedText: text})
 	}
 	if from.KVM != to.KVM {
-		add(Fault, "processor", "%s runs VMs on %s and %s on %s; a running VM cannot migrate between them",
-			from.Name, accelName(from), to.Name, accelName(to))
+		add(Fault, "processor", catalog.AcceleratorsDiffer.With(from.Name, accelName(from), to.Name, accelName(to)))
 	}
 	checkCPU(m, from, to, add)
 	if to.FreeMemoryMiB < m.MemoryMiB {
-		add(Fault, "memory", "%s needs %d MiB, but %s has %d MiB free; free some memory or choose another node",
-			m.Name, m.MemoryMiB, to.Name, to.FreeMemoryMiB)
+		add(Fault, "memory", catalog.TargetMemoryShort.With(m.Name, m.MemoryMiB, to.Name, to.FreeMemoryMiB))
 	}
 	if m.Volume != "" && !slices.Contains(to.Volumes, m.Volume) {
-		add(Fault, "volume", "%s is on %s, which is not mounted on %s", m.Name, m.Volume, to.Name)
+		add(Fault, "volume", catalog.TargetVolumeUnmounted.With(m.Name, m.Volume, to.Name))
 	}
 	for _, volume := range m.DiskVolumes {
 		if volume != m.Volume && !slices.Contains(to.Volumes, volume) {
-			add(Fault, "volume", "%s has a disk on %s, which is not mounted on %s", m.Name, volume, to.Name)
+			add(Fault, "volume", catalog.TargetDiskVolumeUnmounted.With(m.Name, volume, to.Name))
 		}
 	}
 	for _, n := range m.Networks {
 		why := to.NetworkNotes[n]
 		switch {
 		case !slices.Contains(to.Networks, n) && why != "":
-			add(Fault, "network", "%s uses the network %q, but %s", m.Name, n, why)
+			add(Fault, "network", catalog.TargetNetworkFault.With(m.Name, n, why))
 		case !slices.Contains(to.Networks, n):
-			add(Fault, "network", "%s uses the network %q, which %s does not have", m.Name, n, to.Name)
+			add(Fault, "network", catalog.TargetLacksNetwork.With(m.Name, n, to.Name))
 		case why != "":
-			add(Warning, "network", "%s uses the network %q, but %s", m.Name, n, why)
+			add(Warning, "network", catalog.TargetNetworkFault.With(m.Name, n, why))
 		}
 	}
 	for _, f := range m.Files {
 		has, known := to.Files[f]
 		switch had := from.Files[f]; {
 		case known && has < 0:
-			eject := ""
+			eject := message.Text{}
 			if f == m.Medium {
-				eject = fmt.Sprintf(", or remove it from the drive: `clusterctl vm eject %s`", shell.Quote(m.Name))
+				eject = catalog.EjectAdvice.With(m.Name)
 			}
-			add(Fault, "file", "%s uses %s, which %s does not have; copy it there with the same name%s", m.Name, f, to.Name, eject)
+			add(Fault, "file", catalog.TargetLacksFile.With(m.Name, f, to.Name, eject))
 		case known && had >= 0 && has != had:
-			add(Fault, "file", "%s uses %s, but on %s this is a different file, with %d bytes instead of %d; copy it there from %s",
-				m.Name, f, to.Name, has, had, from.Name)
+			add(Fault, "file", catalog.TargetFileDiffers.With(m.Name, f, to.Name, has, had, from.Name))
 		}
 	}
 	if !slices.Contains(to.MachineTypes, m.MachineType) {
-		add(Fault, "machine", "%s has the machine type %s, which the QEMU of %s does not support; upgrade QEMU there",
-			m.Name, m.MachineType, to.Name)
+		add(Fault, "machine", catalog.TargetLacksMachineType.With(m.Name, m.MachineType, to.Name))
 	}
 	if slices.Compare(to.QEMU[:], from.QEMU[:]) < 0 {
-		add(Warning, "qemu", "%s has QEMU %s, older than %s on %s; the migration may fail, and the VM then stays where it is",
-			to.Name, dotted(to.QEMU), dotted(from.QEMU), from.Name)
+		add(Warning, "qemu", catalog.TargetQEMUOlder.With(to.Name, dotted(to.QEMU), dotted(from.QEMU), from.Name))
 	}
 	slices.SortStableFunc(all, func(a, b Finding) int { return int(b.Severity) - int(a.Severity) })
 	return all
 }
 
 // checkCPU checks whether the target supports the CPU with which the VM was started.
-func checkCPU(m Needs, from, to NodeFacts, add func(Severity, string, string, ...any)) {
+func checkCPU(m Needs, from, to NodeFacts, add func(s Severity, what string, text message.Text)) {
 	base := BaseOf(m.CPUModel)
 	own := base == HostModel || base == MaxModel
 	kvm := from.KVM && to.KVM
@@ -146,26 +144,20 @@ func checkCPU(m Needs, from, to NodeFacts, add func(Severity, string, string, ..
 	switch {
 	case from.KVM != to.KVM: // this was reported already
 	case kvm && from.CPUVendor != to.CPUVendor:
-		add(Fault, "processor", "%s has a CPU from %s and %s has one from %s; a running VM cannot migrate between them",
-			from.Name, from.CPUVendor, to.Name, to.CPUVendor)
+		add(Fault, "processor", catalog.CPUVendorsDiffer.With(from.Name, from.CPUVendor, to.Name, to.CPUVendor))
 	case kvm && own && (from.CPUFamily != to.CPUFamily || from.CPUModelNumber != to.CPUModelNumber):
-		add(Fault, "processor", "%s uses the host CPU of %s (family %d, model %d), but %s has family %d, model %d; "+
-			"set a CPU model that both support (`clusterctl cluster cpu show`), then stop and start the VM",
-			m.Name, from.Name, from.CPUFamily, from.CPUModelNumber, to.Name, to.CPUFamily, to.CPUModelNumber)
+		add(Fault, "processor",
+			catalog.HostCPUsDiffer.With(m.Name, from.Name, from.CPUFamily, from.CPUModelNumber, to.Name, to.CPUFamily, to.CPUModelNumber))
 	case own && lacks != "":
-		add(Fault, "processor", "%s uses the host CPU of %s, but %s lacks %s; "+
-			"set a CPU model that both support (`clusterctl cluster cpu show`), then stop and start the VM", m.Name, from.Name, to.Name, lacks)
+		add(Fault, "processor", catalog.HostCPUFeaturesLacking.With(m.Name, from.Name, to.Name, lacks))
 	case own:
 	case to.CPU == nil && kvm && from.CPUFamily != to.CPUFamily:
-		add(Warning, "processor", "%s has a CPU of family %d and %s of family %d; both must support the VM's model %s",
-			from.Name, from.CPUFamily, to.Name, to.CPUFamily, m.CPUModel)
+		add(Warning, "processor", catalog.CPUFamiliesDiffer.With(from.Name, from.CPUFamily, to.Name, to.CPUFamily, m.CPUModel))
 	case to.CPU == nil:
 	case !to.CPU.Known:
-		add(Fault, "processor", "%s was started with the CPU model %s, which the QEMU of %s does not know; "+
-			"upgrade QEMU there, or choose another node", m.Name, m.CPUModel, to.Name)
+		add(Fault, "processor", catalog.TargetLacksCPUModel.With(m.Name, m.CPUModel, to.Name))
 	case lacks != "":
-		add(Fault, "processor", "%s was started with the CPU model %s, but %s lacks %s; choose another node, or set a model that all nodes "+
-			"support (`clusterctl cluster cpu set auto`), then stop and start the VM", m.Name, m.CPUModel, to.Name, lacks)
+		add(Fault, "processor", catalog.TargetLacksCPUFeatures.With(m.Name, m.CPUModel, to.Name, lacks))
 	}
 }
 

@@ -179,14 +179,14 @@ func migrateModel(w workload, o SourceOptions) modelResult {
 	for _, in := range []SourceInput{running, Begin{}, TargetReady{}, ItsTurn{}} {
 		step(in)
 	}
-	for !q.done && s.reason == "" && q.elapsed < modelDeadline {
+	for !q.done && s.reason.IsZero() && q.elapsed < modelDeadline {
 		step(q.status())
 		q.run()
 		if q.pending > 2*q.link {
 			result.bulkThrottle = max(result.bulkThrottle, q.throttle)
 		}
 	}
-	result.abandoned = s.reason
+	result.abandoned = s.reason.String()
 	return result
 }
 

@@ -1,9 +1,11 @@
 package migration
 
 import (
-	"fmt"
 	"slices"
 	"time"
+
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // stage is the state of a Source; phases are its presentation for operators.
@@ -31,8 +33,8 @@ type Source struct {
 	// prepareLimit is PrepareTimeout, plus the time that the target may wait for its network.
 	prepareLimit time.Duration
 
-	reason   string // the first error
-	relay    string // why the relay broke, which explains QEMU's error
+	reason   message.Text // the first error
+	relay    string       // why the relay broke, which explains QEMU's error
 	outcome  Outcome
 	status   SourceStatus // the latest status from QEMU
 	fresh    bool         // status arrived after the migration was aborted
@@ -111,22 +113,22 @@ func (s *Source) enter(now time.Time, st stage, p Phase) {
 }
 
 // abortReason returns why an input aborts the migration before the switch, or "".
-func (s *Source) abortReason(in SourceInput) string {
+func (s *Source) abortReason(in SourceInput) message.Text {
 	switch in := in.(type) {
 	case TargetFailed:
-		return "the target failed: " + in.Reason
+		return catalog.TargetFailed.With(in.CodedReason.Or(in.Reason))
 	case TargetGone:
-		return "the QEMU process on the target exited"
+		return catalog.TargetQEMUExited.With()
 	case ControlLost:
-		return "the target cannot be reached: " + in.Reason
+		return catalog.TargetUnreachable.With(in.CodedReason.Or(in.Reason))
 	case TransferRefused:
-		return "QEMU refused to start the migration: " + in.Reason
+		return catalog.QEMURefusedMigration.With(in.CodedReason.Or(in.Reason))
 	case Cancel:
-		return "cancelled: " + in.Reason
+		return catalog.CancelledWithReason.With(in.Reason)
 	case SourceLost:
-		return "the QEMU process on the source exited: " + in.Reason
+		return catalog.SourceQEMUExited.With(in.CodedReason.Or(in.Reason))
 	}
-	return ""
+	return message.Text{}
 }
 
 func (s *Source) preparing(now time.Time, in SourceInput) []SourceEffect {
@@ -140,10 +142,10 @@ func (s *Source) preparing(now time.Time, in SourceInput) []SourceEffect {
 		return []SourceEffect{Note{"waiting for the target's network: " + waiting.Reason}}
 	}
 	why := s.abortReason(in)
-	if why == "" && now.Sub(s.since) > s.prepareLimit {
-		why = fmt.Sprintf("the target was not ready within %v", s.prepareLimit)
+	if why.IsZero() && now.Sub(s.since) > s.prepareLimit {
+		why = catalog.TargetNotReady.With(s.prepareLimit)
 	}
-	if why == "" {
+	if why.IsZero() {
 		return nil
 	}
 	return s.abort(now, why)
@@ -152,13 +154,13 @@ func (s *Source) preparing(now time.Time, in SourceInput) []SourceEffect {
 // ready waits, without a timeout, until the migration may leave the queue.
 func (s *Source) ready(now time.Time, in SourceInput) []SourceEffect {
 	if _, ok := in.(ItsTurn); !ok {
-		if why := s.abortReason(in); why != "" {
+		if why := s.abortReason(in); !why.IsZero() {
 			return s.abort(now, why)
 		}
 		return nil
 	}
 	if s.status.Run != Running {
-		return s.abort(now, "the VM is not running on the source; only a running VM can migrate live")
+		return s.abort(now, catalog.SourceNotRunning.With())
 	}
 	s.began = s.began.Add(now.Sub(s.since)) // waiting for other migrations does not count
 	s.started = true
@@ -191,7 +193,7 @@ func (s *Source) copying(now time.Time, in SourceInput) []SourceEffect {
 	}
 	_, isStatus := in.(SourceStatus)
 	roundEnded := isStatus && s.trend.add(now, st.Sample)
-	if why := s.failure(now, in); why != "" {
+	if why := s.failure(now, in); !why.IsZero() {
 		return s.abort(now, why)
 	}
 	if !isStatus {
@@ -220,14 +222,14 @@ func (s *Source) finishing(now time.Time) {
 }
 
 // failure returns why copying cannot continue, or nothing.
-func (s *Source) failure(now time.Time, in SourceInput) string {
-	if why := s.abortReason(in); why != "" {
+func (s *Source) failure(now time.Time, in SourceInput) message.Text {
+	if why := s.abortReason(in); !why.IsZero() {
 		return why
 	}
 	if s.status.Transfer == TransferFailed {
-		why := "QEMU aborted the migration: " + s.status.Reason
+		why := catalog.QEMUAbortedMigration.With(s.status.Reason)
 		if s.relay != "" {
-			why += " (" + s.relay + ")"
+			why = message.Concat(why, catalog.InParentheses.With(s.relay))
 		}
 		return why
 	}
@@ -235,24 +237,21 @@ func (s *Source) failure(now time.Time, in SourceInput) string {
 }
 
 // timedOut returns which timeout of the copy has expired, or nothing.
-func (s *Source) timedOut(now time.Time) string {
+func (s *Source) timedOut(now time.Time) message.Text {
 	finishLimit := s.o.FinishTimeout + s.limit
 	switch {
 	case s.phase == PhaseFinish && now.Sub(s.since) > finishLimit:
-		return fmt.Sprintf("the final transfer took longer than %v after the VM was paused", finishLimit.Round(time.Second))
+		return catalog.FinalTransferTooLong.With(finishLimit.Round(time.Second))
 	case s.o.Timeout > 0 && now.Sub(s.began) > s.o.Timeout:
-		return fmt.Sprintf("the migration did not finish within %v; the VM changes %d MiB/s, and %d MiB/s are copied",
-			s.o.Timeout, s.meter.dirty>>20, s.meter.rate>>20)
+		return catalog.MigrationTimedOut.With(s.o.Timeout, s.meter.dirty>>20, s.meter.rate>>20)
 	case s.phase == PhaseFinish:
-		return ""
+		return message.Text{}
 	case now.Sub(s.trend.movedAt) > s.o.StallTimeout+s.limit: // QEMU does not respond during the final transfer
-		return fmt.Sprintf("QEMU has copied no memory for %v; check that the VM and its volume respond", s.o.StallTimeout)
+		return catalog.MigrationStalled.With(s.o.StallTimeout)
 	case s.trend.futile(now, s.o.ProgressTimeout):
-		return fmt.Sprintf("the remaining memory has not shrunk for %v; the VM changes %d MiB/s, and %d MiB/s are copied; "+
-			"allow more bandwidth or a longer pause, or use quick-migrate",
-			now.Sub(s.trend.progressAt).Round(time.Second), s.meter.dirty>>20, s.meter.rate>>20)
+		return catalog.MigrationNotConverging.With(now.Sub(s.trend.progressAt).Round(time.Second), s.meter.dirty>>20, s.meter.rate>>20)
 	}
-	return ""
+	return message.Text{}
 }
 
 // converge distinguishes copying from settling, and applies remedies if the remaining memory does

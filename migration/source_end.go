@@ -1,14 +1,15 @@
 package migration
 
 import (
-	"fmt"
 	"time"
 
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
 )
 
 // abort ends the migration while the source certainly owns the VM.
-func (s *Source) abort(now time.Time, why string) []SourceEffect {
+func (s *Source) abort(now time.Time, why message.Text) []SourceEffect {
 	s.reason, s.fresh = why, false
 	s.enter(now, stageAborting, s.phase)
 	effects := []SourceEffect{CloseRelay{}, KillTarget{}}
@@ -29,7 +30,7 @@ func (s *Source) aborting(now time.Time) []SourceEffect {
 	case !s.started:
 		return s.finish(now, Stayed) // QEMU never got a command
 	case waited > s.o.AbortTimeout:
-		s.reason += fmt.Sprintf("; the VM did not resume on the source within %v", s.o.AbortTimeout)
+		s.reason = message.Concat(s.reason, catalog.SourceNotResumed.With(s.o.AbortTimeout))
 		return s.finish(now, StayedUnseen)
 	}
 	complete := st.Transfer == TransferCompleted && st.Run == Sent
@@ -67,12 +68,12 @@ func (s *Source) switching(now time.Time, in SourceInput) []SourceEffect {
 		s.enter(now, stageCommitted, PhaseAnnounce)
 		return append([]SourceEffect{TellRun{}}, s.committed(now, nil)...)
 	case AnswerRefused:
-		return s.abort(now, "the switch was refused: "+a.Reason)
+		return s.abort(now, catalog.SwitchRefused.With(a.CodedReason.Or(a.Reason)))
 	case AnswerSuperseded:
-		s.reason = "neither node owns the VM any more: " + a.Reason
+		s.reason = catalog.NeitherNodeOwns.With(a.CodedReason.Or(a.Reason))
 		return append([]SourceEffect{CloseRelay{}, KillTarget{}, KillSource{}}, s.finish(now, Superseded)...)
 	default:
-		s.reason = "the database did not answer for a while: " + a.Reason
+		s.reason = catalog.DatabaseWasSilent.With(a.CodedReason.Or(a.Reason))
 		s.askNext = now.Add(s.o.Retry)
 		return nil
 	}
@@ -84,22 +85,22 @@ func (s *Source) committed(now time.Time, in SourceInput) []SourceEffect {
 	if _, ok := in.(TargetRunning); ok {
 		return append([]SourceEffect{KillSource{}, CloseRelay{}}, s.finish(now, Moved)...)
 	}
-	why := ""
+	why := message.Text{}
 	if in != nil {
 		why = s.abortReason(in)
 		if _, cancelled := in.(Cancel); cancelled {
-			why = "" // too late to cancel
+			why = message.Text{} // too late to cancel
 		}
 		if _, lost := in.(SourceLost); lost {
-			why = "" // the source process is no longer needed
+			why = message.Text{} // the source process is no longer needed
 		}
 	} else if s.peerGone {
-		why = "the connection to the target was lost during the switch"
+		why = catalog.TargetLostInSwitch.With()
 	}
-	if why == "" && now.Sub(s.since) > s.o.RunTimeout {
-		why = fmt.Sprintf("the target did not run the VM within %v", s.o.RunTimeout)
+	if why.IsZero() && now.Sub(s.since) > s.o.RunTimeout {
+		why = catalog.TargetDidNotRun.With(s.o.RunTimeout)
 	}
-	if why == "" {
+	if why.IsZero() {
 		return nil
 	}
 	s.reason = why
@@ -110,7 +111,7 @@ func (s *Source) finish(now time.Time, o Outcome) []SourceEffect {
 	s.enter(now, stageOver, PhaseOver)
 	s.outcome = o
 	if o == Moved {
-		s.reason = ""
+		s.reason = message.Text{}
 	}
-	return []SourceEffect{SourceFinished{Outcome: o, Reason: s.reason}}
+	return []SourceEffect{SourceFinished{Outcome: o, Reason: s.reason.String(), CodedReason: s.reason}}
 }

@@ -1,6 +1,10 @@
 package migration
 
-import "time"
+import (
+	"time"
+
+	"quorate/internal/message"
+)
 
 // SourceInput is an input of the source's end.
 type SourceInput interface{ sourceInput() }
@@ -19,7 +23,11 @@ type (
 	ItsTurn struct{}
 	// TargetFailed means that the target could not create, load or run the VM; its process has
 	// ended or is ending.
-	TargetFailed struct{ Reason string }
+	TargetFailed struct {
+		Reason string
+		// CodedReason is Reason with its code.
+		CodedReason message.Text
+	}
 	// TargetLoaded means that the target is complete and paused.
 	TargetLoaded struct{}
 	// TargetRunning means that the VM runs on the target.
@@ -27,12 +35,20 @@ type (
 	// TargetGone means that the target's process has ended, as requested.
 	TargetGone struct{}
 	// ControlLost means that there will be no more messages from the target.
-	ControlLost struct{ Reason string }
+	ControlLost struct {
+		Reason string
+		// CodedReason is Reason with its code.
+		CodedReason message.Text
+	}
 	// RelayBroken means that the migration stream broke. QEMU notices that itself; this input only supplies
 	// the reason.
 	RelayBroken struct{ Reason string }
 	// TransferRefused means that QEMU refused to start.
-	TransferRefused struct{ Reason string }
+	TransferRefused struct {
+		Reason string
+		// CodedReason is Reason with its code.
+		CodedReason message.Text
+	}
 	// SourceStatus is the status that the source's QEMU reports. It must have been requested after all
 	// previous effects were executed. Transfer is TransferNone until QEMU has started this migration, because
 	// until then its response may describe an earlier migration.
@@ -43,11 +59,17 @@ type (
 		Sample   Sample
 	}
 	// SourceLost means that the source's process has ended.
-	SourceLost struct{ Reason string }
+	SourceLost struct {
+		Reason string
+		// CodedReason is Reason with its code.
+		CodedReason message.Text
+	}
 	// Answered carries the result of the switch proposal.
 	Answered struct {
 		Answer Answer
 		Reason string
+		// CodedReason is Reason with its code.
+		CodedReason message.Text
 	}
 	// LimitBandwidth sets the bandwidth limit from now on, in bytes per second; 0: no limit.
 	LimitBandwidth struct{ Rate int64 }
@@ -138,6 +160,8 @@ type (
 	SourceFinished struct {
 		Outcome Outcome
 		Reason  string
+		// CodedReason is Reason with its code.
+		CodedReason message.Text
 	}
 )
 

@@ -65,7 +65,7 @@ var failures = []struct {
 	},
 	{
 		"the target is not made",
-		[]SourceInput{running, Begin{}, TargetFailed{"no memory"}},
+		[]SourceInput{running, Begin{}, TargetFailed{Reason: "no memory"}},
 		"PrepareTarget CloseRelay KillTarget SourceFinished:stayed",
 	},
 	{
@@ -80,7 +80,7 @@ var failures = []struct {
 	},
 	{
 		"the target ends while it waits for its turn",
-		[]SourceInput{running, Begin{}, TargetReady{}, TargetFailed{"killed"}},
+		[]SourceInput{running, Begin{}, TargetReady{}, TargetFailed{Reason: "killed"}},
 		"PrepareTarget AwaitTurn CloseRelay KillTarget SourceFinished:stayed",
 	},
 	{
@@ -97,11 +97,11 @@ var failures = []struct {
 		begun + "CloseRelay KillTarget SourceFinished:stayed",
 	},
 	{
-		"the target dies in pre-switchover", append(copying, status(Finishing, TransferWaiting), TargetFailed{"died"}, failed),
+		"the target dies in pre-switchover", append(copying, status(Finishing, TransferWaiting), TargetFailed{Reason: "died"}, failed),
 		begun + "ContinueTransfer CloseRelay KillTarget SourceFinished:stayed",
 	},
 	{
-		"the target dies when the source is complete", append(copying, device, sent, TargetFailed{"died"}, sent, running),
+		"the target dies when the source is complete", append(copying, device, sent, TargetFailed{Reason: "died"}, sent, running),
 		begun + "CloseRelay KillTarget ResumeSource SourceFinished:stayed",
 	},
 	{
@@ -114,7 +114,7 @@ var failures = []struct {
 	},
 	{
 		"unknown: both stay paused",
-		append(both, Answered{Answer: AnswerUnknown}, Cancel{"x"}, ControlLost{"x"}, sent, Tick{}, Answered{Answer: AnswerCommitted}),
+		append(both, Answered{Answer: AnswerUnknown}, Cancel{"x"}, ControlLost{Reason: "x"}, sent, Tick{}, Answered{Answer: AnswerCommitted}),
 		begun + "ProposeSwitch ProposeSwitch TellRun KillSource CloseRelay SourceFinished:moved-unseen",
 	},
 	{
@@ -127,11 +127,11 @@ var failures = []struct {
 	},
 	{
 		"the source dies when the target has everything",
-		append(copying, device, TargetLoaded{}, SourceLost{"x"}, Answered{Answer: AnswerCommitted}, TargetRunning{}),
+		append(copying, device, TargetLoaded{}, SourceLost{Reason: "x"}, Answered{Answer: AnswerCommitted}, TargetRunning{}),
 		begun + "ProposeSwitch TellRun KillSource CloseRelay SourceFinished:moved",
 	},
 	{
-		"the source dies while copying", append(copying, SourceLost{"x"}),
+		"the source dies while copying", append(copying, SourceLost{Reason: "x"}),
 		begun + "CloseRelay KillTarget SourceFinished:lost",
 	},
 	{
@@ -168,7 +168,14 @@ var failures = []struct {
 	{
 		"paused first, and QEMU does not begin",
 		[]SourceInput{
-			running, Begin{PauseFirst: true}, TargetReady{}, ItsTurn{}, TransferRefused{"x"}, status(Paused, TransferNone), TargetGone{}, running,
+			running,
+			Begin{PauseFirst: true},
+			TargetReady{},
+			ItsTurn{},
+			TransferRefused{Reason: "x"},
+			status(Paused, TransferNone),
+			TargetGone{},
+			running,
 		},
 		"PrepareTarget AwaitTurn PauseSource StartTransfer CloseRelay KillTarget ResumeSource SourceFinished:stayed",
 	},

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
 )
 
@@ -35,9 +37,9 @@ type Target struct {
 	retried time.Time // when Continue was last tried
 	// renounced is when the target last tried to abort the migration in the database.
 	renounced time.Time
-	unsure    bool   // a Kill or silence came while the process was being created
-	blocked   string // why the NICs are cut off
-	failed    string // why QEMU did not run the VM
+	unsure    bool         // a Kill or silence came while the process was being created
+	blocked   string       // why the NICs are cut off
+	failed    message.Text // why QEMU did not run the VM
 }
 
 // NewTarget returns a target that waits for Offered. The options must be valid.
@@ -112,8 +114,8 @@ func (t *Target) awaitingNetwork(now time.Time, in TargetInput) []TargetEffect {
 		return t.receiving(now, in)
 	}
 	if now.Sub(t.since) > networkTimeout {
-		why := fmt.Sprintf("the VM would have no network after %v: %s", networkTimeout, t.blocked)
-		return t.end(now, TargetEnded, why, SendFailed{Reason: why})
+		why := catalog.TargetNetworkBlocked.With(networkTimeout, t.blocked)
+		return t.end(now, TargetEnded, why.String(), SendFailed{Reason: why.String(), CodedReason: why})
 	}
 	return nil
 }
@@ -125,20 +127,22 @@ func (t *Target) receiving(now time.Time, in TargetInput) []TargetEffect {
 	case SourceSilent:
 		return t.end(now, TargetEnded, "the connection to the source was lost: "+in.Reason)
 	case TargetLost:
-		why := "the QEMU process on the target exited: " + in.Reason
-		return t.end(now, TargetEnded, why, SendFailed{Reason: why})
+		why := catalog.TargetQEMUExitedBecause.With(in.CodedReason.Or(in.Reason))
+		return t.end(now, TargetEnded, why.String(), SendFailed{Reason: why.String(), CodedReason: why})
 	case ToldRun:
 		// This is always wrong: ownership passes only to a complete target.
 		const why = "the target was told to run the VM before the transfer was complete"
-		return t.end(now, TargetFromDisk, why, SendFailed{Reason: why})
+		reason := catalog.RunBeforeTransfer.With()
+		return t.end(now, TargetFromDisk, why, SendFailed{Reason: reason.String(), CodedReason: reason})
 	case TargetStatus:
 		switch {
 		case in.Run == Running:
 			const why = "the VM was resumed before the transfer was complete"
-			return t.end(now, TargetEnded, why, SendFailed{Reason: why})
+			reason := catalog.ResumedBeforeTransfer.With()
+			return t.end(now, TargetEnded, why, SendFailed{Reason: reason.String(), CodedReason: reason})
 		case in.Transfer == TransferFailed:
-			why := "the VM could not be loaded: " + in.Reason
-			return t.end(now, TargetEnded, why, SendFailed{Reason: why})
+			why := catalog.VMNotLoaded.With(in.Reason)
+			return t.end(now, TargetEnded, why.String(), SendFailed{Reason: why.String(), CodedReason: why})
 		case in.Transfer == TransferCompleted && in.Run == Paused:
 			t.enter(now, targetLoaded)
 			return []TargetEffect{SendLoaded{}}
@@ -157,15 +161,16 @@ func (t *Target) loaded(now time.Time, in TargetInput) []TargetEffect {
 	case ToldKill:
 		return t.end(now, TargetEnded, "the source cancelled the migration", SendGone{})
 	case TargetLost:
-		why := "the QEMU process on the target exited: " + in.Reason
-		return t.end(now, TargetEnded, why, SendFailed{Reason: why})
+		why := catalog.TargetQEMUExitedBecause.With(in.CodedReason.Or(in.Reason))
+		return t.end(now, TargetEnded, why.String(), SendFailed{Reason: why.String(), CodedReason: why})
 	case TargetStatus:
 		if mutant.On("target runs unasked") {
 			return t.start(now)
 		}
 		if in.Run == Running {
 			const why = "the VM was resumed before this node owned it"
-			return t.end(now, TargetEnded, why, SendFailed{Reason: why})
+			reason := catalog.ResumedBeforeOwnership.With()
+			return t.end(now, TargetEnded, why, SendFailed{Reason: reason.String(), CodedReason: reason})
 		}
 	case OwnerIs:
 		switch {
@@ -203,14 +208,14 @@ func (t *Target) starting(now time.Time, in TargetInput) []TargetEffect {
 			return []TargetEffect{SendRunning{}, Announce{}, TargetFinished{Outcome: TargetRuns}}
 		}
 	case TargetLost:
-		why := "the QEMU process on the target exited: " + in.Reason
-		return t.end(now, TargetFromDisk, why, SendFailed{Reason: why})
+		why := catalog.TargetQEMUExitedBecause.With(in.CodedReason.Or(in.Reason))
+		return t.end(now, TargetFromDisk, why.String(), SendFailed{Reason: why.String(), CodedReason: why})
 	case ContinueFailed:
-		t.failed = in.Reason
+		t.failed = in.CodedReason.Or(in.Reason)
 	}
 	if now.Sub(t.since) > t.o.StartTimeout {
-		why := fmt.Sprintf("the VM did not run within %v: %s", t.o.StartTimeout, t.failed)
-		return t.end(now, TargetFromDisk, why, SendFailed{Reason: why})
+		why := catalog.VMDidNotRun.With(t.o.StartTimeout, t.failed)
+		return t.end(now, TargetFromDisk, why.String(), SendFailed{Reason: why.String(), CodedReason: why})
 	}
 	if now.Sub(t.retried) < t.o.Retry {
 		return nil

@@ -1,5 +1,7 @@
 package migration
 
+import "quorate/internal/message"
+
 // TargetInput is an input of the target's end.
 type TargetInput interface{ targetInput() }
 
@@ -13,7 +15,11 @@ type (
 	// NICs yet. Prepared follows when it does.
 	NetworkBlocked struct{ Reason string }
 	// PrepareFailed means that the QEMU process could not be created and was cleaned up.
-	PrepareFailed struct{ Reason string }
+	PrepareFailed struct {
+		Reason string
+		// CodedReason is Reason with its code.
+		CodedReason message.Text
+	}
 	// TargetStatus is the status that the target's QEMU reports.
 	TargetStatus struct {
 		Run      Run
@@ -21,7 +27,11 @@ type (
 		Reason   string // why the transfer failed
 	}
 	// TargetLost means that the target's process has ended.
-	TargetLost struct{ Reason string }
+	TargetLost struct {
+		Reason string
+		// CodedReason is Reason with its code.
+		CodedReason message.Text
+	}
 	// ToldRun is the source's message that this end owns the VM.
 	ToldRun struct{}
 	// ToldKill is the source's request to end the process.
@@ -31,7 +41,11 @@ type (
 	// OwnerIs is the response to AskOwner.
 	OwnerIs struct{ Owner Owner }
 	// ContinueFailed means that QEMU could not run the VM.
-	ContinueFailed struct{ Reason string }
+	ContinueFailed struct {
+		Reason string
+		// CodedReason is Reason with its code.
+		CodedReason message.Text
+	}
 	// TargetTick reports the time. It is needed about every 100 ms.
 	TargetTick struct{}
 )
@@ -67,7 +81,11 @@ type (
 	// SendGone tells the source that the process here has ended.
 	SendGone struct{}
 	// SendFailed tells the source that this end failed, and why.
-	SendFailed struct{ Reason string }
+	SendFailed struct {
+		Reason string
+		// CodedReason is Reason with its code.
+		CodedReason message.Text
+	}
 	// KillTargetQEMU means: end the process and wait until it is gone.
 	KillTargetQEMU struct{}
 	// Continue means: resume the VM. This end owns it.

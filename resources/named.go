@@ -1,11 +1,12 @@
 package resources
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"quorate/internal/catalog"
 )
 
 // Limits of a name: 64 characters, even if each takes two bytes, as Cyrillic and Greek ones do.
@@ -28,23 +29,22 @@ const inNames = " -_.()+"
 func CheckLabel(name string) error {
 	switch n := utf8.RuneCountInString(name); {
 	case !utf8.ValidString(name):
-		return errors.New("it is not UTF-8")
+		return catalog.NotUTF8.Err()
 	case name == "":
-		return errors.New("it is empty")
+		return catalog.LabelEmpty.Err()
 	case n > maxLabel || len(name) > maxLabelBytes:
-		return fmt.Errorf("it has %d characters in %d bytes; at most %d characters in %d bytes are allowed",
-			n, len(name), maxLabel, maxLabelBytes)
+		return catalog.LabelTooLong.Err(n, len(name), maxLabel, maxLabelBytes)
 	case strings.HasSuffix(name, " ") || strings.Contains(name, "  "):
-		return errors.New("it ends with a space, or has two spaces in a row")
+		return catalog.LabelSpaces.Err()
 	}
 	for i, r := range name {
 		letter := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
 		switch {
 		case letter || r == '_' || r >= utf8.RuneSelf && !hidden(r):
 		case i == 0:
-			return fmt.Errorf("it begins with %q instead of a letter, a digit or '_'", r)
+			return catalog.LabelFirstCharacter.Err(fmt.Sprintf("%q", r))
 		case r >= utf8.RuneSelf || !strings.ContainsRune(inNames, r):
-			return fmt.Errorf("it contains %q; allowed are letters and digits of any script, spaces, and - _ . ( ) +", r)
+			return catalog.LabelCharacter.Err(fmt.Sprintf("%q", r))
 		}
 	}
 	return nil

@@ -7,10 +7,11 @@ package resources
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
-	"strings"
+
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // Need describes a group's requirements on a node.
@@ -50,12 +51,18 @@ type Candidate struct {
 	// Apart lists the groups on the node with a soft anti-affinity to this group, and Together those with a
 	// soft affinity.
 	Apart, Together []string
+	// CodedLast is Last with its code.
+	CodedLast message.Text
+	// CodedUnfit is Unfit with its code.
+	CodedUnfit message.Text
 }
 
 // Rejection is why a node was not chosen.
 type Rejection struct {
 	Node string
 	Why  string
+	// CodedWhy is Why with its code.
+	CodedWhy message.Text
 }
 
 // Placement is the chosen node and the reasons for the choice.
@@ -64,6 +71,8 @@ type Placement struct {
 	Name     string
 	Why      string
 	Rejected []Rejection
+	// CodedWhy is Why with its code.
+	CodedWhy message.Text
 }
 
 // Place picks a node among those that can run a group. In order of priority it prefers: no recent failure of
@@ -75,7 +84,8 @@ func Place(n Need, candidates []Candidate) Placement {
 	for i := range candidates {
 		c := &candidates[i]
 		if l := c.lacks(n); l != nothing {
-			p.Rejected = append(p.Rejected, Rejection{c.Name, l.describe(n, c)})
+			whyText := l.describe(n, c)
+			p.Rejected = append(p.Rejected, Rejection{Node: c.Name, Why: whyText.String(), CodedWhy: whyText})
 			continue
 		}
 		fit = append(fit, c)
@@ -85,16 +95,18 @@ func Place(n Need, candidates []Candidate) Placement {
 	}
 	slices.SortFunc(fit, compare)
 	best := fit[0]
-	p.Node, p.Name, p.Why = best.ID, best.Name, noOther
+	whyText := catalog.NoOtherNode.With()
+	p.Node, p.Name, p.Why, p.CodedWhy = best.ID, best.Name, whyText.String(), whyText
 	for i, c := range fit[1:] {
 		why, not := explainPreference(best, c)
 		if i == 0 {
-			p.Why = why // the advantage over the runner-up is the deciding reason
+			p.Why, p.CodedWhy = why.String(), why // the advantage over the runner-up is the deciding reason
 		}
-		p.Rejected = append(p.Rejected, Rejection{c.Name, not})
+		p.Rejected = append(p.Rejected, Rejection{Node: c.Name, Why: not.String(), CodedWhy: not})
 	}
 	if best.Last != "" {
-		p.Why += ", though " + best.Last
+		longer := catalog.Though.With(p.CodedWhy.Or(p.Why), best.CodedLast.Or(best.Last))
+		p.Why, p.CodedWhy = longer.String(), longer
 	}
 	return p
 }
@@ -162,28 +174,28 @@ func (c *Candidate) lacks(n Need) lack {
 }
 
 // describe explains the unmet requirement to operators.
-func (l lack) describe(n Need, c *Candidate) string {
+func (l lack) describe(n Need, c *Candidate) message.Text {
 	switch l {
 	case power:
-		return "it is down"
+		return catalog.IsDown.With()
 	case fitness:
-		return c.Unfit
+		return c.CodedUnfit.Or(c.Unfit)
 	case volume:
-		return "it does not reach " + n.Volume
+		return catalog.DoesNotReachVolume.With(n.Volume)
 	case memory:
-		return fmt.Sprintf("%d MiB are free%s, %d are needed", max(c.freeMiB(), 0), c.companionsText(), n.MemoryMiB)
+		return catalog.MemoryShort.With(max(c.freeMiB(), 0), c.companionsText(), n.MemoryMiB)
 	case processors:
-		return fmt.Sprintf("%d of %d CPUs are taken%s, %d are needed", c.CommittedCPUs, c.CPUs, c.companionsText(), n.CPUs)
+		return catalog.CPUsShort.With(c.CommittedCPUs, c.CPUs, c.companionsText(), n.CPUs)
 	}
-	return ""
+	return message.Text{}
 }
 
 // companionsText names the groups that would move along, for a message.
-func (c *Candidate) companionsText() string {
+func (c *Candidate) companionsText() message.Text {
 	if len(c.With) == 0 {
-		return ""
+		return message.Text{}
 	}
-	return " beside " + strings.Join(c.With, ", ") + ", which it must be together with"
+	return catalog.BesideCompanions.With(message.ListOf(c.With, ", "))
 }
 
 // freeMiB returns the node's unallocated memory.
@@ -222,24 +234,24 @@ func (c *Candidate) Instead(of *Candidate, n Need) bool {
 }
 
 // explainPreference returns why best was chosen over c, and why c was rejected.
-func explainPreference(best, c *Candidate) (why, not string) {
+func explainPreference(best, c *Candidate) (why, not message.Text) {
 	switch {
 	case c.Failed && !best.Failed:
-		return "it has not failed there recently", "it has failed there recently"
+		return catalog.NotFailedThereRecently.With(), catalog.FailedThereRecently.With()
 	case c.Last != "" && best.Last == "":
-		return noOther, c.Last
+		return catalog.NoOtherNode.With(), c.CodedLast.Or(c.Last)
 	case len(best.Apart) < len(c.Apart):
-		return "there it is kept apart from " + c.Apart[0], "it has " + strings.Join(c.Apart, ", ") + ", from which it is kept apart"
+		return catalog.KeptApartThere.With(c.Apart[0]), catalog.HasVMKeptApart.With(message.ListOf(c.Apart, ", "))
 	case best.rank() < c.rank():
-		return "it is preferred there", "another node is preferred"
+		return catalog.PreferredThere.With(), catalog.OtherNodePreferred.With()
 	case len(best.Together) > len(c.Together):
-		return "there it is together with " + strings.Join(best.Together, ", "), "it would not be together with " + best.Together[0]
+		return catalog.TogetherThere.With(message.ListOf(best.Together, ", ")), catalog.WouldNotBeTogether.With(best.Together[0])
 	case best.freeMiB() > c.freeMiB():
-		return fmt.Sprintf("it has the most memory left, %d MiB", best.freeMiB()), "another node has more free memory"
+		return catalog.MostMemoryLeft.With(best.freeMiB()), catalog.OtherNodeHasMoreMemory.With()
 	case best.Groups < c.Groups:
-		return "it has the fewest VMs", "another node has fewer VMs"
+		return catalog.FewestVMs.With(), catalog.OtherNodeHasFewerVMs.With()
 	}
-	return "it is the first of several equal nodes", "another equal node comes first"
+	return catalog.FirstOfEquals.With(), catalog.EqualNodeComesFirst.With()
 }
 
 // maxExplained limits the number of rejected nodes whose reasons are listed.
@@ -248,29 +260,43 @@ const maxExplained = 8
 // Chosen is like Explain, for the event that a group moves: it names the chosen node, and leaves
 // out the former one, whose reason the event already has.
 func (p Placement) Chosen(former string) string {
-	text := p.Name + " was chosen because " + p.Why
-	if though, only := strings.CutPrefix(p.Why, noOther); only {
-		text = p.Name + " is the only node that can run it" + though
+	return p.CodedChosen(former).String()
+}
+
+// CodedChosen is Chosen for texts with codes.
+func (p Placement) CodedChosen(former string) message.Text {
+	why := p.CodedWhy.Or(p.Why)
+	text := catalog.NodeChosen.With(p.Name, why)
+	switch m := why.Message(); {
+	case catalog.NoOtherNode.Is(why) || p.Why == noOther:
+		text = catalog.OnlyNode.With(p.Name)
+	case catalog.Though.Is(why) && catalog.Contains(why, catalog.NoOtherNode):
+		text = catalog.Though.With(catalog.OnlyNode.With(p.Name), catalog.TextOf(m.Value("last")))
 	}
-	return text + rejections(slices.DeleteFunc(slices.Clone(p.Rejected), func(r Rejection) bool { return r.Node == former }))
+	return message.Concat(text, rejections(slices.DeleteFunc(slices.Clone(p.Rejected), func(r Rejection) bool { return r.Node == former })))
 }
 
 // Explain describes the placement in one line. It lists only some rejected nodes, because the text is stored
 // with every group that moves.
 func (p Placement) Explain() string {
-	s := p.Why
-	if p.Node == 0 {
-		s = "no node can run it"
-	}
-	return s + rejections(p.Rejected)
+	return p.CodedExplain().String()
 }
 
-func rejections(all []Rejection) (s string) {
+// CodedExplain is Explain for texts with codes.
+func (p Placement) CodedExplain() message.Text {
+	s := p.CodedWhy.Or(p.Why)
+	if p.Node == 0 {
+		s = catalog.NoNodeCanRunIt.With()
+	}
+	return message.Concat(s, rejections(p.Rejected))
+}
+
+func rejections(all []Rejection) (s message.Text) {
 	for i, r := range all {
 		if i == maxExplained {
-			return s + fmt.Sprintf("; nor %d others", len(all)-i)
+			return catalog.NorOthers.With(s, len(all)-i)
 		}
-		s += fmt.Sprintf("; not %s: %s", r.Node, r.Why)
+		s = message.Concat(s, catalog.NotNode.With(r.Node, r.CodedWhy.Or(r.Why)))
 	}
 	return s
 }

@@ -1,10 +1,12 @@
 package resources
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // Resource is a resource of a group, as its owner node runs it.
@@ -71,6 +73,12 @@ type Status struct {
 	Fault    string
 	// Unstopped is the error of the last stop, if it failed.
 	Unstopped string
+	// CodedDetail is Detail with its code.
+	CodedDetail message.Text
+	// CodedFault is Fault with its code.
+	CodedFault message.Text
+	// CodedUnstopped is Unstopped with its code.
+	CodedUnstopped message.Text
 }
 
 // State is the state of a group for operators.
@@ -90,6 +98,8 @@ type State struct {
 	Wants bool
 	// Lacks are the resources that should run but do not.
 	Lacks []string
+	// CodedFailed is Failed with its code.
+	CodedFailed message.Text
 }
 
 // resourceState is the state that a Role keeps for each resource.
@@ -99,11 +109,11 @@ type resourceState struct {
 	op    Op    // operation in progress; empty: none
 	// cancelled: the start in progress was cancelled.
 	cancelled bool
-	force     bool   // a normal stop has failed
-	unstopped string // the error of the failed stop
+	force     bool         // a normal stop has failed
+	unstopped message.Text // the error of the failed stop
 	failures  []time.Time
-	fault     string
-	detail    string
+	fault     message.Text
+	detail    message.Text
 	notBefore time.Time
 	looks, is time.Time // time of the next check
 }
@@ -118,7 +128,7 @@ type Role struct {
 	parts []*resourceState
 	wants bool
 	up    bool // the group should run
-	fault string
+	fault message.Text
 	// elsewhere: see Elsewhere.
 	elsewhere bool
 }
@@ -146,6 +156,11 @@ func (r *Role) Set(all []Resource) {
 
 // Recall sets how often resources have failed before, as recorded by another process.
 func (r *Role) Recall(name string, failures []time.Time, fault string) {
+	r.CodedRecall(name, failures, message.Plain(fault))
+}
+
+// CodedRecall is Recall for texts with codes.
+func (r *Role) CodedRecall(name string, failures []time.Time, fault message.Text) {
 	if p := r.part(name); p != nil && len(p.failures) == 0 {
 		p.failures, p.fault = slices.Clone(failures), fault
 	}
@@ -153,8 +168,8 @@ func (r *Role) Recall(name string, failures []time.Time, fault string) {
 
 // Want sets whether the group should run. A failed or stopped group is retried.
 func (r *Role) Want(up bool) {
-	retry := r.wants && (!r.up || r.fault != "")
-	r.wants, r.up, r.fault = true, up, ""
+	retry := r.wants && (!r.up || !r.fault.IsZero())
+	r.wants, r.up, r.fault = true, up, message.Text{}
 	if !up {
 		return
 	}
@@ -187,7 +202,7 @@ func (r *Role) part(name string) *resourceState {
 }
 
 // shouldRun reports whether the group is wanted online and has not failed.
-func (r *Role) shouldRun() bool { return r.wants && r.up && r.fault == "" }
+func (r *Role) shouldRun() bool { return r.wants && r.up && r.fault.IsZero() }
 
 // runs reports whether a resource is available to its dependents.
 func (p *resourceState) runs() bool {
@@ -293,7 +308,7 @@ func (r *Role) Done(s Step, runs bool, err error, now time.Time) {
 	case Probe:
 		p.phase = Offline
 		if err != nil {
-			p.phase, p.detail = Failed, err.Error()
+			p.phase, p.detail = Failed, message.OfError(err)
 		} else if runs {
 			r.online(p, now)
 		}
@@ -304,14 +319,14 @@ func (r *Role) Done(s Step, runs bool, err error, now time.Time) {
 		case cancelled:
 			p.phase = Failed // a partial start must be cleaned up
 		default:
-			r.fail(p, fmt.Sprintf("it failed to start: %v", err), now)
+			r.fail(p, catalog.ResourceStartFailed.With(message.OfError(err)), now)
 		}
 	case LooksAlive, IsAlive:
 		switch {
 		case err != nil:
-			r.fail(p, err.Error(), now)
+			r.fail(p, message.OfError(err), now)
 		case !runs:
-			r.fail(p, "it has ended", now)
+			r.fail(p, catalog.ResourceEnded.With(), now)
 		case s.Op == IsAlive:
 			p.is, p.looks = now.Add(p.IsAlive), now.Add(p.LooksAlive)
 		default:
@@ -319,26 +334,26 @@ func (r *Role) Done(s Step, runs bool, err error, now time.Time) {
 		}
 	case Stop:
 		if err != nil {
-			p.phase, p.force, p.unstopped, p.notBefore = Failed, true, err.Error(), now
-			p.detail = "its stop failed: " + p.unstopped
+			p.phase, p.force, p.unstopped, p.notBefore = Failed, true, message.OfError(err), now
+			p.detail = catalog.ResourceStopFailed.With(p.unstopped)
 			return
 		}
-		r.offline(p, "")
+		r.offline(p, message.Text{})
 	case Force:
 		if err != nil {
-			p.notBefore, p.detail = now.Add(forceRetryInterval), fmt.Sprintf("it cannot be killed: %v; its stop had failed: %s", err, p.unstopped)
+			p.notBefore, p.detail = now.Add(forceRetryInterval), catalog.ResourceUnkillable.With(message.OfError(err), p.unstopped)
 			return
 		}
-		r.offline(p, fmt.Sprintf("it was killed because its stop failed: %s", p.unstopped))
+		r.offline(p, catalog.ResourceKilled.With(p.unstopped))
 	}
 }
 
 func (r *Role) online(p *resourceState, now time.Time) {
-	p.phase, p.detail, p.unstopped = Online, "", ""
+	p.phase, p.detail, p.unstopped = Online, message.Text{}, message.Text{}
 	p.looks, p.is = now.Add(p.LooksAlive), now.Add(p.IsAlive)
 }
 
-func (r *Role) offline(p *resourceState, detail string) {
+func (r *Role) offline(p *resourceState, detail message.Text) {
 	p.phase, p.force, p.detail = Offline, false, detail
 	p.notBefore = time.Time{}
 	if len(p.failures) > 0 {
@@ -347,19 +362,19 @@ func (r *Role) offline(p *resourceState, detail string) {
 }
 
 // fail records a failure of a resource, and fails the group if the resource may not restart.
-func (r *Role) fail(p *resourceState, why string, now time.Time) {
+func (r *Role) fail(p *resourceState, why message.Text, now time.Time) {
 	p.phase, p.fault, p.detail = Failed, why, why
 	p.failures = append(p.failures, now)
 	if (r.elsewhere || p.exhausted(now)) && !p.Stays && r.shouldRun() {
-		r.fault = p.Name + ": " + why
+		r.fault = catalog.WithCause.With(p.Name, why)
 	}
 }
 
 // State returns the state of the group.
 func (r *Role) State(now time.Time) State {
-	s := State{Known: r.known(), Failed: r.fault, Wants: r.wants, Settled: true}
+	s := State{Known: r.known(), Failed: r.fault.String(), CodedFailed: r.fault, Wants: r.wants, Settled: true}
 	for _, p := range r.parts {
-		s.Any, s.Forced = s.Any || !p.off(), s.Forced || p.unstopped != ""
+		s.Any, s.Forced = s.Any || !p.off(), s.Forced || !p.unstopped.IsZero()
 		switch {
 		case p.runs() && (r.shouldRun() || !r.wants), p.off() && !r.shouldRun():
 		case p.off() && (p.exhausted(now) || !r.dependenciesMet(p, "")): // settled as far as possible
@@ -377,16 +392,21 @@ func (r *Role) Statuses(now time.Time) []Status {
 	var out []Status
 	for _, p := range r.parts {
 		p.forget(now)
-		s := Status{Name: p.Name, Phase: p.phase, Detail: p.detail, Failures: slices.Clone(p.failures), Fault: p.fault, Unstopped: p.unstopped}
+		s := Status{
+			Name: p.Name, Phase: p.phase, Detail: p.detail.String(), CodedDetail: p.detail, Failures: slices.Clone(p.failures),
+			Fault: p.fault.String(), CodedFault: p.fault, Unstopped: p.unstopped.String(), CodedUnstopped: p.unstopped,
+		}
 		switch {
 		case p.op == Start:
-			s.Phase, s.Detail = Starting, ""
+			s.Phase, s.Detail, s.CodedDetail = Starting, "", message.Text{}
 		case p.op == Stop, p.op == Force, p.phase == Failed:
 			s.Phase = Stopping
 		case p.phase == Offline && len(p.failures) > p.Restarts && r.wants && r.up:
-			s.Phase, s.Detail = Failed, fmt.Sprintf("it failed %s: %s", Often(len(p.failures)), p.fault)
+			detailText := catalog.ResourceFailedRepeatedly.With(CodedOften(len(p.failures)), p.fault)
+			s.Phase, s.Detail, s.CodedDetail = Failed, detailText.String(), detailText
 		case p.phase == Offline && r.shouldRun() && !r.dependenciesMet(p, ""):
-			s.Detail = "it waits for " + strings.Join(r.waitsFor(p), ", ")
+			detailText := catalog.ResourceWaits.With(message.Join(r.waitsFor(p), ", "))
+			s.Detail, s.CodedDetail = detailText.String(), detailText
 		}
 		out = append(out, s)
 	}
@@ -394,11 +414,11 @@ func (r *Role) Statuses(now time.Time) []Status {
 }
 
 // waitsFor describes which needed resources do not run.
-func (r *Role) waitsFor(p *resourceState) []string {
-	var out []string
+func (r *Role) waitsFor(p *resourceState) []message.Text {
+	var out []message.Text
 	for _, any := range p.Needs {
 		if !slices.ContainsFunc(any, func(name string) bool { return r.part(name).runs() }) {
-			out = append(out, strings.Join(any, " or "))
+			out = append(out, message.Plain(strings.Join(any, " or ")))
 		}
 	}
 	return out
@@ -413,11 +433,11 @@ func CheckNeeds(all []Resource) error {
 	for _, res := range all {
 		for _, any := range res.Needs {
 			if len(any) == 0 {
-				return fmt.Errorf("%s has an empty entry in its dependencies", res.Name)
+				return catalog.DependencyEmpty.Err(res.Name)
 			}
 			for _, name := range any {
 				if _, known := by[name]; !known {
-					return fmt.Errorf("%s needs %s, but there is no such resource", res.Name, name)
+					return catalog.NoSuchDependency.Err(res.Name, name)
 				}
 			}
 		}
@@ -425,7 +445,7 @@ func CheckNeeds(all []Resource) error {
 	done := map[string]bool{}
 	for _, res := range all {
 		if way := findCycle(by, res.Name, nil, done); way != nil {
-			return fmt.Errorf("these resources have a circular dependency: %s", strings.Join(way, ", "))
+			return catalog.DependencyCycle.Err(message.ListOf(way, ", "))
 		}
 	}
 	return nil
@@ -452,8 +472,13 @@ func findCycle(by map[string]Resource, name string, way []string, done map[strin
 
 // Often formats a number of times, as in "once" or "3 times".
 func Often(times int) string {
+	return CodedOften(times).String()
+}
+
+// CodedOften is Often for texts with codes.
+func CodedOften(times int) message.Text {
 	if times == 1 {
-		return "once"
+		return catalog.Once.With()
 	}
-	return fmt.Sprintf("%d times", times)
+	return catalog.Times.With(times)
 }

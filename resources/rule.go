@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"quorate/internal/catalog"
 	"quorate/internal/quantity"
 )
 
@@ -55,10 +56,10 @@ func ParseRules(text string) ([]Rule, error) {
 		}
 		r, err := parseRule(line)
 		if err == nil && seen[r.Name] {
-			err = fmt.Errorf("another rule has the name %q", r.Name)
+			err = catalog.BalanceRuleExists.Err(r.Name)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", i+1, err)
+			return nil, catalog.InLine.Err(i+1, err)
 		}
 		seen[r.Name] = true
 		out = append(out, r)
@@ -72,12 +73,12 @@ var ruleParts = regexp.MustCompile(`(?i)^([^:]*): ?when (\S+) (\S+) (\S+) ([0-9]
 func parseRule(line string) (r Rule, err error) {
 	w := ruleParts.FindStringSubmatch(strings.Join(strings.Fields(line), " "))
 	if w == nil {
-		return r, fmt.Errorf("%q is not a rule: write %s", line, ruleForm)
+		return r, catalog.BalanceRuleSyntax.Err(line)
 	}
 	side := strings.ToLower(w[4])
 	r = Rule{Name: strings.TrimSpace(w[1]), Machines: w[2], Measure: Measure(strings.ToLower(w[3])), Under: side == "under", Class: w[7]}
 	if side != "over" && side != "under" {
-		return r, fmt.Errorf("write over or under before the limit, not %q", w[4])
+		return r, catalog.BalanceRuleDirection.Err(w[4])
 	}
 	if r.Percent, err = quantity.Percent(w[5]); err != nil {
 		return r, err
@@ -93,17 +94,17 @@ func (r Rule) Validate() error {
 	_, pattern := path.Match(r.Machines, "")
 	switch {
 	case r.Name == "" || strings.ContainsAny(r.Name, " \t\n:"):
-		return fmt.Errorf("the name %q of a rule must be a single word", r.Name)
+		return catalog.BalanceRuleName.Err(r.Name)
 	case pattern != nil || r.Machines == "":
-		return fmt.Errorf("%q is not the name of a VM, or a pattern such as sql*", r.Machines)
+		return catalog.BalanceRulePattern.Err(r.Machines)
 	case r.Measure != Processor && r.Measure != Memory && r.Measure != Pressure:
-		return fmt.Errorf("%q cannot be measured: use processor, memory or pressure", r.Measure)
+		return catalog.BalanceRuleMeasure.Err(r.Measure)
 	case r.Percent > maxRulePercent:
-		return fmt.Errorf("the limit can be at most %d%%", maxRulePercent)
+		return catalog.BalanceRuleLimit.Err(maxRulePercent)
 	case r.For <= 0 || r.For > maxRuleTime:
-		return fmt.Errorf("the time can be at most %v, not %v", maxRuleTime, r.For)
+		return catalog.BalanceRuleTime.Err(maxRuleTime, r.For)
 	case r.Class == "" || strings.ContainsAny(r.Class, " \t\n"):
-		return fmt.Errorf("%q is not a valid class of nodes", r.Class)
+		return catalog.BalanceRuleClass.Err(r.Class)
 	}
 	return nil
 }

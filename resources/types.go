@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/quantity"
 )
 
@@ -184,7 +186,7 @@ func TypeNamed(name string) (Type, error) {
 	for _, t := range Types {
 		names = append(names, t.Name)
 	}
-	return Type{}, fmt.Errorf("there is no resource type %q; available: %s", name, strings.Join(names, ", "))
+	return Type{}, catalog.NoSuchResourceType.Err(name, message.ListOf(names, ", "))
 }
 
 // ValueOf returns the value of the resource's setting that has the given use, or an empty string.
@@ -210,7 +212,7 @@ func (t Type) ReadSettings(settings map[string]string) (map[string]string, error
 		if value := out[s.Name]; value != "" && s.read != nil {
 			read, err := s.read(strings.TrimSpace(value))
 			if err != nil {
-				return nil, fmt.Errorf("%s=%w", s.Name, err)
+				return nil, catalog.KeyAndValue.Err(s.Name, err)
 			}
 			out[s.Name] = read
 		}
@@ -226,22 +228,22 @@ func (t Type) CheckSettings(settings map[string]string) error {
 		known[s.Name] = true
 		switch value := settings[s.Name]; {
 		case value == "" && s.Must:
-			errs = append(errs, fmt.Errorf("%s= is missing: %s", s.Name, s.Says))
+			errs = append(errs, catalog.ResourceSettingMissing.Err(s.Name, s.Says))
 		case value != "" && s.check != nil:
 			errs = append(errs, s.check(value))
 		}
 	}
 	if len(settings) > maxSettings {
-		errs = append(errs, fmt.Errorf("there are %d settings; at most %d are allowed", len(settings), maxSettings))
+		errs = append(errs, catalog.TooManyResourceSettings.Err(len(settings), maxSettings))
 	}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		switch {
 		case !known[name] && !t.Free:
-			errs = append(errs, fmt.Errorf("the type %s has no setting %q; it has %s", t.Name, name, t.names()))
+			errs = append(errs, catalog.NoSuchResourceSetting.Err(t.Name, name, t.names()))
 		case !settingName.MatchString(name):
-			errs = append(errs, fmt.Errorf("%q is not a valid name of a setting: use letters, digits and _", name))
+			errs = append(errs, catalog.ResourceSettingName.Err(name))
 		case len(settings[name]) > maxSetting || strings.ContainsAny(settings[name], "\x00"):
-			errs = append(errs, fmt.Errorf("%s is longer than %d bytes, or contains a zero byte", name, maxSetting))
+			errs = append(errs, catalog.ResourceSettingTooLong.Err(name, maxSetting))
 		}
 	}
 	if t.check != nil && errors.Join(errs...) == nil {
@@ -312,10 +314,10 @@ func readIP(value string) (string, error) {
 func checkIP(value string) error {
 	ip, err := netip.ParseAddr(value)
 	if err != nil || ip.Zone() != "" || !ip.IsValid() || ip.IsUnspecified() || ip.IsLoopback() || ip.IsMulticast() {
-		return fmt.Errorf("ip=%s is not a valid address for a node: write it as 192.168.100.50 or 2001:db8::50", value)
+		return catalog.ResourceIPInvalid.Err(value)
 	}
 	if ip.Unmap().String() != value {
-		return fmt.Errorf("write the address %q as %q", value, ip.Unmap())
+		return catalog.AddressNotCanonical.Err(value, fmt.Sprintf("%q", ip.Unmap()))
 	}
 	return nil
 }
@@ -324,14 +326,14 @@ var hostName = regexp.MustCompile(`^([A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?
 
 func checkHost(value string) error {
 	if len(value) > 253 || !hostName.MatchString(value) {
-		return fmt.Errorf("host=%s is not a full name: write it as shop.example.com", value)
+		return catalog.ResourceHostInvalid.Err(value)
 	}
 	return nil
 }
 
 func checkName(settings map[string]string) error {
 	if settings["server"] == "" && (settings["zone"] != "" || settings["key"] != "") {
-		return errors.New("zone= and key= need a DNS server: name it with server=")
+		return catalog.ResourceServerMissing.Err()
 	}
 	return nil
 }
@@ -347,7 +349,7 @@ func DiskSize(value string) (int64, error) {
 			return n * bytes, nil
 		}
 	}
-	return 0, fmt.Errorf("size=%s is not a valid size: write it as 512MiB or 20GiB, at least 16MiB", value)
+	return 0, catalog.ResourceSizeInvalid.Err(value)
 }
 
 // readDiskSize converts a size to whole MiB, rounded up, in the largest unit without a fraction.
@@ -369,7 +371,7 @@ func readDiskSize(value string) (string, error) {
 
 func checkFormat(value string) error {
 	if value != "ext4" && value != "xfs" {
-		return fmt.Errorf("format=%s is not supported: use ext4 or xfs", value)
+		return catalog.ResourceFormatInvalid.Err(value)
 	}
 	return nil
 }
@@ -378,20 +380,20 @@ func checkDisk(settings map[string]string) error {
 	volume, size, lun, format := settings["volume"] != "", settings["size"] != "", settings["lun"] != "", settings["format"] != ""
 	switch {
 	case volume == lun:
-		return errors.New("choose either a volume, as with volume=Volume1 size=20GiB, or a LUN, as with lun=\"Cluster Disk 3\"")
+		return catalog.ResourceVolumeOrLUN.Err()
 	case volume && !size:
-		return errors.New("size= is missing: the size of the image, as in 20GiB")
+		return catalog.ResourceSizeMissing.Err()
 	case lun && size:
-		return errors.New("size= is only for a disk on a volume: a LUN has its own size")
+		return catalog.ResourceSizeWithLUN.Err()
 	case volume && format:
-		return errors.New("format= is only for a LUN: a disk on a volume gets ext4")
+		return catalog.ResourceFormatWithVolume.Err()
 	}
 	return nil
 }
 
 func checkDirectory(setting, value string) error {
 	if !path.IsAbs(value) || path.Clean(value) != value || value == "/" || strings.ContainsAny(value, " \t\n\\\"") {
-		return fmt.Errorf("%s=%s is not a valid directory: write its full path, as in /srv/db", setting, value)
+		return catalog.ResourceDirectoryInvalid.Err(setting, value)
 	}
 	return nil
 }
@@ -410,11 +412,10 @@ func ShareClients(value string) ([]string, error) {
 		ip, err := netip.ParseAddr(address)
 		if bits, bad := strconv.Atoi(cmp.Or(length, "0")); !shareClient.MatchString(client) &&
 			(err != nil || ip.Zone() != "" || bad != nil || bits < 0 || bits > ip.BitLen()) {
-			return nil, fmt.Errorf("clients=%s contains %q, which is not a valid client: write addresses, networks and names separated by commas, "+
-				"as in 192.168.100.0/24,*.example.com", value, client)
+			return nil, catalog.ResourceClientInvalid.Err(value, client)
 		}
 		if slices.Contains(all[:i], client) {
-			return nil, fmt.Errorf("clients=%s contains %s twice", value, client)
+			return nil, catalog.ResourceClientTwice.Err(value, client)
 		}
 	}
 	return all, nil
@@ -425,9 +426,9 @@ var shareOptions = regexp.MustCompile(`^[a-z0-9_]+(=[A-Za-z0-9_.:/@-]+)?(,[a-z0-
 func checkShareOptions(value string) error {
 	switch {
 	case !shareOptions.MatchString(value):
-		return fmt.Errorf("options=%s are not valid options of exports(5): write them separated by commas, as in ro,all_squash", value)
+		return catalog.ResourceOptionsInvalid.Err(value)
 	case strings.Contains(","+value, ",fsid="):
-		return errors.New("options= contains an fsid: leave it out, because the cluster sets the same one on every node")
+		return catalog.ResourceOptionsFsid.Err()
 	}
 	return nil
 }
@@ -436,12 +437,10 @@ var agentName = regexp.MustCompile(`^(ocf:)?[A-Za-z0-9][A-Za-z0-9_.-]*:[A-Za-z0-
 
 func checkAgent(value string) error {
 	if !agentName.MatchString(value) {
-		return fmt.Errorf("agent=%s is not a valid agent: write PROVIDER:NAME, as in heartbeat:pgsql, for an agent in /usr/lib/ocf/resource.d",
-			value)
+		return catalog.ResourceAgentInvalid.Err(value)
 	}
 	if name := value[strings.LastIndex(value, ":")+1:]; slices.Contains(unfenceableAgents, name) {
-		return fmt.Errorf("agent=%s is not supported: its effects outlast its processes, so it could not be stopped in time when the node "+
-			"loses its lease. Use another resource type", value)
+		return catalog.ResourceAgentUnsupported.Err(value)
 	}
 	return nil
 }
@@ -463,12 +462,11 @@ var unfenceableAgents = []string{
 func checkService(settings map[string]string) error {
 	switch unit, start := settings["unit"], settings["start"]; {
 	case unit == "" && start == "":
-		return errors.New("unit= or start= is missing: a systemd service, or a command that starts the service")
+		return catalog.ResourceUnitMissing.Err()
 	case unit != "" && (start != "" || settings["stop"] != ""):
-		return fmt.Errorf("systemd starts and stops %s: leave out start= and stop=", unit)
+		return catalog.ResourceUnitWithCommands.Err(unit)
 	case slices.Contains(strings.Fields(start), "systemctl"):
-		return errors.New("start= makes systemd run the service, so it would not end with the node's lease: " +
-			"name the unit instead, as in unit=nginx.service")
+		return catalog.ResourceStartUsesSystemd.Err()
 	}
 	return nil
 }
@@ -482,11 +480,11 @@ var ownUnits = []string{"clusterd.service", "noded.service", "quorate-drain.serv
 func checkUnit(value string) error {
 	switch {
 	case len(value) > 255 || !unitName.MatchString(value):
-		return fmt.Errorf("unit=%s is not the name of a systemd service: write its full name, as in nginx.service or pg@main.service", value)
+		return catalog.ResourceUnitInvalid.Err(value)
 	case strings.HasSuffix(value, "@.service"):
-		return fmt.Errorf("unit=%s is a template: name one of its instances, as in %s", value, strings.Replace(value, "@.", "@main.", 1))
+		return catalog.ResourceUnitTemplate.Err(value, strings.Replace(value, "@.", "@main.", 1))
 	case slices.Contains(ownUnits, value):
-		return fmt.Errorf("unit=%s is a part of the cluster software", value)
+		return catalog.ResourceUnitReserved.Err(value)
 	}
 	return nil
 }

@@ -56,6 +56,7 @@ var pure = map[string][]string{
 	"cluster": {
 		"quorate/quorum", "quorate/resources", "quorate/migration", "quorate/csv", "quorate/disk", "quorate/cluster/clusterpb",
 		"quorate/internal/shell", "quorate/internal/quantity", "quorate/protection/schedule", "google.golang.org/protobuf/",
+		"quorate/internal/message/messagepb", "quorate/cluster/internal/notes",
 	},
 
 	"protection":          nil,
@@ -67,7 +68,14 @@ var pure = map[string][]string{
 
 	"internal/quantity": {"golang.org/x/text/unicode/norm"},
 	"internal/shell":    nil,
+	"internal/message":  {"quorate/internal/shell", "quorate/internal/quantity"},
+	"internal/catalog":  nil,
+
+	"cluster/internal/notes": {"quorate/cluster/clusterpb", "quorate/internal/message/messagepb"},
 }
+
+// forAllPure are the packages that every pure package may import. mutant is a no-op except in the simulator.
+var forAllPure = []string{module + "internal/mutant", module + "internal/message", module + "internal/catalog"}
 
 // impure lists the standard packages that give access to I/O, randomness or concurrency.
 var impure = []string{
@@ -90,7 +98,7 @@ func TestDecisionLogicIsPure(t *testing.T) {
 				}
 			}
 			if strings.Contains(imp, ".") || strings.HasPrefix(imp, module) {
-				allowed := imp == module+"internal/mutant" // a no-op except in the simulator
+				allowed := slices.Contains(forAllPure, imp)
 				for _, prefix := range may {
 					allowed = allowed || imp == prefix || strings.HasSuffix(prefix, "/") && strings.HasPrefix(imp, prefix)
 				}

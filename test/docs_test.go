@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"quorate/cluster/notify"
+	"quorate/internal/catalog"
 )
 
 var (
@@ -22,8 +23,6 @@ var (
 	inNoAnchor   = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 	word         = regexp.MustCompile("`([a-z]+(?:-[a-z]+)*)`")
 	eventsNamed  = regexp.MustCompile("\\bevents? (?:`[a-z-]+`(?:, | and | or )?)+")
-	wordInCode   = regexp.MustCompile(`"([a-z]+(?:-[a-z]+)*-?)"`)
-	kindOfEvent  = regexp.MustCompile(`\b(?:event|tellEvent)\([^"()]*"([a-z]+(?:-[a-z]+)*)"`)
 )
 
 // documents are the repository's pages in Markdown.
@@ -99,41 +98,6 @@ func TestDocumentsLinkToWhatExists(t *testing.T) {
 	}
 }
 
-// eventCode calls f with each source file that emits events.
-func eventCode(t *testing.T, f func(path, text string)) {
-	t.Helper()
-	err := filepath.WalkDir("../cluster", func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, "notify/kinds.go") {
-			return err // the last directory has only the list, which TestNotificationsKnowEveryKindOfEvent checks
-		}
-		b, err := os.ReadFile(path)
-		f(path, string(b))
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// Users who monitor events filter them by kind, so every kind must be documented.
-func TestDocumentsNameEveryKindOfEvent(t *testing.T) {
-	page, err := os.ReadFile("../docs/scripting.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	found := 0
-	eventCode(t, func(path, text string) {
-		for _, m := range kindOfEvent.FindAllStringSubmatch(text, -1) {
-			if found++; !strings.Contains(string(page), "`"+m[1]+"`") {
-				t.Errorf("%s has an event of the kind %s, and docs/scripting.md does not name it", path, m[1])
-			}
-		}
-	})
-	if found == 0 {
-		t.Error("no events were found in the code")
-	}
-}
-
 // TestNotificationsKnowEveryKindOfEvent checks that the list of event kinds is complete, because `clusterctl
 // notify add --kind` rejects others.
 func TestNotificationsKnowEveryKindOfEvent(t *testing.T) {
@@ -148,23 +112,18 @@ func TestNotificationsKnowEveryKindOfEvent(t *testing.T) {
 	}
 	slices.Sort(named)
 	if diff := cmp.Diff(named, notify.Kinds); diff != "" {
-		t.Errorf("cluster/notify/kinds.go differs from the table in docs/scripting.md (-page +code):\n%s", diff)
+		t.Errorf("internal/catalog/kinds.go differs from the table in docs/scripting.md (-page +code):\n%s", diff)
 	}
 }
 
 // TestDocumentsNameEventsThatExist checks the event kinds in the table of docs/scripting.md, and those that
 // follow the word "event" on any page.
 func TestDocumentsNameEventsThatExist(t *testing.T) {
-	inCode := map[string]bool{}
-	eventCode(t, func(_, text string) {
-		for _, m := range wordInCode.FindAllStringSubmatch(text, -1) {
-			inCode[m[1]] = true
-		}
-	})
-	exists := func(kind string) bool {
-		at := strings.LastIndex(kind, "-") + 1 // some are put together, as "resource-"+"added"
-		return inCode[kind] || at > 0 && inCode[kind[:at]] && inCode[kind[at:]]
+	inCode := map[string]bool{"note": true} // a user's own text has no entry
+	for _, code := range catalog.Codes() {
+		inCode[catalog.Lookup(code).Kind] = true
 	}
+	exists := func(kind string) bool { return inCode[kind] || slices.Contains(notify.Kinds, kind) } // STAGE2
 	found := 0
 	for _, page := range documents(t) {
 		b, err := os.ReadFile(page)

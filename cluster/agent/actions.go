@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -18,7 +17,10 @@ import (
 	"quorate/cluster/replica"
 	"quorate/csv"
 	"quorate/disk"
+	"quorate/internal/catalog"
 	"quorate/internal/hold"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/mutant"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
@@ -221,11 +223,11 @@ func (a *Agent) unsettledDisks(volumes []string) (disks []string, err error) {
 		if len(disks) == 0 {
 			return
 		}
-		lun := fmt.Sprintf("writes to %s may still be in progress, and the LUN does not respond", strings.Join(volumes, ", "))
+		lun := catalog.WritesMayBeInProgress.With(message.ListOf(volumes, ", "))
 		if err = cluster.StopsPartly(s); err != nil {
-			err = fmt.Errorf("%s: %w", lun, err)
+			err = catalog.WithCause.Err(lun, err)
 		} else if cluster.SaidStopped(s, a.ID.NodeID, disks) {
-			err = &replica.RefusedError{Result: &pb.Result{Message: lun}}
+			err = &replica.RefusedError{Result: &pb.Result{Message: lun.String(), CodedMessage: messagepb.Of(lun)}}
 		}
 	})
 	return disks, err
@@ -234,13 +236,13 @@ func (a *Agent) unsettledDisks(volumes []string) (disks []string, err error) {
 // release stops everything of this epoch and reports that to the cluster.
 func (a *Agent) release(ctx context.Context, act cluster.Release) error {
 	if act.Leaving {
-		return a.reportStopped(ctx, act.Epoch, "it is leaving the cluster, and stopped everything")
+		return a.reportStopped(ctx, act.Epoch, catalog.StoppedToLeave.With())
 	}
-	return a.reportStopped(ctx, act.Epoch, "its lease had expired, and it stopped everything")
+	return a.reportStopped(ctx, act.Epoch, catalog.StoppedAfterLease.With())
 }
 
 // reportStopped stops everything that the node has at an epoch, and then commits that it is down.
-func (a *Agent) reportStopped(ctx context.Context, epoch uint64, reason string) error {
+func (a *Agent) reportStopped(ctx context.Context, epoch uint64, reason message.Text) error {
 	return a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
 		volumes, err := a.stopAll(ctx)
 		if err != nil {
@@ -251,7 +253,8 @@ func (a *Agent) reportStopped(ctx context.Context, epoch uint64, reason string) 
 			return err
 		}
 		_, err = a.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{
-			Node: a.ID.NodeID, Epoch: epoch, Fencer: a.ID.NodeID, Reason: reason, SaidStopped: true, Unsettled: unsettled,
+			Node: a.ID.NodeID, Epoch: epoch, Fencer: a.ID.NodeID, Reason: reason.String(), CodedReason: messagepb.Of(reason), SaidStopped: true,
+			Unsettled: unsettled,
 		}}})
 		return err
 	})
@@ -336,8 +339,8 @@ func (a *Agent) fence(ctx context.Context, act cluster.FenceDisk) error {
 	})
 }
 
-func (a *Agent) groupReport(name string, epoch uint64, state pb.GroupState, detail string) *pb.Command {
-	st := &pb.GroupStatus{State: state, Node: a.ID.NodeID, Epoch: epoch, Detail: detail}
+func (a *Agent) groupReport(name string, epoch uint64, state pb.GroupState, detail message.Text) *pb.Command {
+	st := &pb.GroupStatus{State: state, Node: a.ID.NodeID, Epoch: epoch, Detail: detail.String(), CodedDetail: messagepb.Of(detail)}
 	if mc := a.Machine(name); mc != nil && state == pb.GroupState_GROUP_STATE_ONLINE {
 		st.CpuModel, st.CpuFrom = mc.Settings().CPUModel, mc.Settings().CPUFrom
 		if cards := CardsOf(mc.Settings()); len(cards.Networks)+len(cards.Hardware) > 0 {
@@ -351,7 +354,7 @@ func (a *Agent) groupReport(name string, epoch uint64, state pb.GroupState, deta
 // holdAddress commits that the cluster address is on this node, and asks noded to configure it. Act retries a
 // refused address with a back-off.
 func (a *Agent) holdAddress(ctx context.Context, act cluster.HoldAddress) error {
-	if _, err := a.Propose(ctx, a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_STARTING, "")); err != nil {
+	if _, err := a.Propose(ctx, a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_STARTING, message.Text{})); err != nil {
 		return err
 	}
 	err := a.callWithTimeout(ctx, addressTimeout, func(ctx context.Context) error {
@@ -364,9 +367,9 @@ func (a *Agent) holdAddress(ctx context.Context, act cluster.HoldAddress) error 
 		return err // Act sees that the address is configured, and reports it
 	}
 	var said *connect.Error
-	detail := err.Error()
+	detail := message.OfError(err)
 	if errors.As(err, &said) {
-		detail = said.Message()
+		detail = rpcerr.TextOf(said)
 	}
 	_, perr := a.Propose(ctx, a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_FAILED, detail))
 	return errors.Join(err, perr)
@@ -384,7 +387,7 @@ func (a *Agent) startMachine(ctx context.Context, act cluster.StartMachine) erro
 	if a.IsRole(act.Group) {
 		return a.startRole(ctx, act)
 	}
-	cmd := a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_STARTING, "")
+	cmd := a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_STARTING, message.Text{})
 	cmd.GetGroupReport().Saved = act.Saved
 	res, err := a.Propose(ctx, cmd)
 	if err != nil {
@@ -397,21 +400,21 @@ func (a *Agent) startMachine(ctx context.Context, act cluster.StartMachine) erro
 	if err == nil {
 		a.Log.Info("VM started", zap.String("name", act.Group), zap.Uint64("epoch", act.Epoch), zap.Uint64("saved", act.Saved),
 			zap.Duration("took", a.since(began)))
-		_, err = a.Propose(ctx, a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_ONLINE, ""))
+		_, err = a.Propose(ctx, a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_ONLINE, message.Text{}))
 		return err
 	}
 	if errors.Is(err, errStartCancelled) {
 		return nil // the next poll reports that the VM is off
 	}
 	if ctx.Err() == nil || errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		cmd := a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_FAILED, err.Error())
+		cmd := a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_FAILED, message.OfError(err))
 		if errors.Is(err, vm.ErrState) {
 			cmd.GetGroupReport().Saved = act.Saved
 		}
 		_, perr := a.Propose(a.Ctx, cmd)
 		err = errors.Join(err, perr)
 	}
-	return fmt.Errorf("start %s: %w", act.Group, err)
+	return catalog.StartFailed.Err(act.Group, err)
 }
 
 // HomeOf returns a VM's directory according to the local replica.
@@ -461,7 +464,7 @@ func (a *Agent) checkEpoch(ctx context.Context, nodeEpoch uint64) error {
 			return err
 		}
 		if (st.Msg.NodeEpoch != nodeEpoch || !st.Msg.Lease.GetValid()) && !mutant.On("epoch ignored") {
-			return fmt.Errorf("epoch %d of the node has ended: noded is %s at epoch %d", nodeEpoch, st.Msg.State, st.Msg.NodeEpoch)
+			return catalog.NodeEpochEnded.Err(nodeEpoch, st.Msg.State, st.Msg.NodeEpoch)
 		}
 		return nil
 	})

@@ -37,6 +37,8 @@ import (
 	"quorate/cluster/replica"
 	"quorate/cluster/trust"
 	"quorate/csv"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/qmp"
 	migrator "quorate/migration/agent"
 	"quorate/resources/vm"
@@ -404,7 +406,7 @@ func localVolume(v *keeperpb.VolumeStatus, key uint64) cluster.LocalVolume {
 		lv.State = cluster.PathLost
 	}
 	if v.Fault != "" {
-		lv.Reason = v.Fault
+		lv.Reason, lv.CodedReason = v.Fault, message.Text{}
 	}
 	for _, h := range v.Holders {
 		if lv.Holders == nil {
@@ -526,7 +528,7 @@ func (a *Agent) pollMachine(ctx context.Context, mc Machine) cluster.LocalMachin
 	return lm
 }
 
-var errHangs = errors.New("QEMU has not responded")
+var errHangs = catalog.QEMUHasNotResponded.Err()
 
 func (a *Agent) queryStatus(ctx context.Context, mc Machine) (qmp.Status, error) {
 	ctx, cancel := a.withTimeout(ctx, qmpTimeout)

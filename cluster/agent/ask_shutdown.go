@@ -2,10 +2,10 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"quorate/cluster"
+	"quorate/internal/catalog"
 	"quorate/internal/qga"
 	"quorate/internal/qmp"
 )
@@ -43,7 +43,7 @@ func (s *shutdownAsker) askIfDue(ctx context.Context) error {
 }
 
 // errGuestDead means that QEMU has stopped the guest for good.
-var errGuestDead = errors.New("the guest cannot continue")
+var errGuestDead = catalog.GuestCannotContinue.Err()
 
 // checkRunState applies the rules for run states, which otherwise wait while the VM is being stopped.
 func (s *shutdownAsker) checkRunState(ctx context.Context) error {

@@ -2,11 +2,11 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/resources/vm"
 )
 
@@ -33,7 +33,7 @@ func (a *Agent) detachOnce(ctx context.Context, name string, which func(task uin
 	ctx, cancel := context.WithTimeout(ctx, detachTimeout)
 	defer cancel()
 	if err := mc.Detach(ctx, which); err != nil && !mc.Gone() {
-		return fmt.Errorf("detach the disks of a restore point from %s: %w", name, err)
+		return catalog.DetachFailed.Err(name, err)
 	}
 	return nil
 }

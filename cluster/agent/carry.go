@@ -3,11 +3,9 @@ package agent
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -16,6 +14,8 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/peer"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/migration"
 	"quorate/migration/agent"
 )
@@ -71,6 +71,14 @@ func MigrationRoutes(s *pb.State, from, to *pb.Node) []Route {
 func (a *Agent) FindRoute(
 	ctx context.Context, to uint64, port uint64, ways []Route,
 ) (r Route, dial func(context.Context) (net.Conn, error), skipped []string, err error) {
+	r, dial, codedSkipped, err := a.CodedFindRoute(ctx, to, port, ways)
+	return r, dial, message.Strings(codedSkipped), err
+}
+
+// CodedFindRoute is FindRoute for texts with codes.
+func (a *Agent) CodedFindRoute(
+	ctx context.Context, to uint64, port uint64, ways []Route,
+) (r Route, dial func(context.Context) (net.Conn, error), skipped []message.Text, err error) {
 	for _, w := range ways {
 		addr := net.JoinHostPort(w.address, strconv.FormatUint(port, 10))
 		dial := func(ctx context.Context) (net.Conn, error) { return a.Dial(ctx, to, addr, peer.ALPNMigrate) }
@@ -84,13 +92,12 @@ func (a *Agent) FindRoute(
 		if ctx.Err() != nil {
 			return Route{}, nil, skipped, ctx.Err()
 		}
-		skipped = append(skipped, fmt.Sprintf("%s cannot be used: %v", w.Network, err))
+		skipped = append(skipped, catalog.NetworkUnusable.With(w.Network, message.OfError(err)))
 	}
 	if len(ways) == 0 {
-		return Route{}, nil, nil, fmt.Errorf("the two nodes share no network for migration: see `clusterctl network list`, " +
-			"and `network set --migration-order`")
+		return Route{}, nil, nil, catalog.NoMigrationNetwork.Err()
 	}
-	return Route{}, nil, skipped, fmt.Errorf("no network for migration reaches the target: %s", strings.Join(skipped, "; "))
+	return Route{}, nil, skipped, catalog.NoNetworkReachesTarget.Err(message.Join(skipped, "; "))
 }
 
 // OptionsOf returns the cluster's migration options, overridden by the options of one migration.

@@ -4,9 +4,10 @@ import (
 	"context"
 	"path/filepath"
 
-	"quorate/cluster"
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/trash"
 	"quorate/resources/vm"
 )
@@ -34,7 +35,7 @@ func (a *Agent) newCheckpoints() *checkpoint.Worker {
 			// The revert is committed, so a broken trash must not prevent the VM from starting.
 			volume := filepath.Base(filepath.Dir(folder))
 			if id, err := a.Discard(volume, e, fill); id == "" && err != nil {
-				a.noteTrash(cluster.Warning, "trash-failed", volume, "%s is lost, because it could not be moved to the trash of %s: %v", e, volume, err)
+				a.noteTrash(volume, catalog.TrashFailed.With(e, volume, message.OfError(err)))
 			}
 		},
 	}

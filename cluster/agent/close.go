@@ -9,6 +9,10 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
+	"quorate/internal/rpcerr"
 )
 
 // closeVolume detaches a volume on this node and reports the result. If the detach fails, for example because
@@ -26,16 +30,18 @@ func (a *Agent) closeVolume(ctx context.Context, act cluster.CloseVolume) error 
 		Status: &pb.VolumeStatus{State: cluster.Closed},
 	}
 	if act.Abandon {
-		rep.Status = &pb.VolumeStatus{State: cluster.Abandoned, Reason: "its LUN is gone"}
+		reason := catalog.LUNGone.With()
+		rep.Status = &pb.VolumeStatus{State: cluster.Abandoned, Reason: reason.String(), CodedReason: messagepb.Of(reason)}
 	}
 	if err != nil {
 		if a.Ctx.Err() != nil {
 			return err
 		}
-		rep.Status = &pb.VolumeStatus{State: "closing", Reason: err.Error()}
+		reason := message.OfError(err)
+		rep.Status = &pb.VolumeStatus{State: "closing", Reason: reason.String(), CodedReason: messagepb.Of(reason)}
 		var said *connect.Error
 		if errors.As(err, &said) {
-			rep.Status.Reason = said.Message()
+			rep.Status.Reason, rep.Status.CodedReason = messagepb.Split(rpcerr.TextOf(said))
 		}
 		same := false
 		a.DB.View(func(s *pb.State) {

@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
@@ -11,6 +10,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/catalog"
 	"quorate/resources/filesystem"
 )
 
@@ -38,7 +38,7 @@ func (o OwnLUN) Request() (*keeperpb.AttachDiskRequest, error) {
 		m.PatienceMs = cluster.TimingsOf(s, o.A.Profile).Long.PathLost.Milliseconds()
 	})
 	if m.Id == "" {
-		return nil, fmt.Errorf("there is no disk %q", o.Res.Settings["lun"])
+		return nil, catalog.DiskNotInCluster.Err(o.Res.Settings["lun"])
 	}
 	m.Lun = o.A.Lun(url)
 	return m, nil

@@ -2,12 +2,12 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/message"
 	"quorate/resources/vm"
 )
 
@@ -54,7 +54,7 @@ func (a *Agent) proposeVolumes(ctx context.Context, k *pb.GroupVolumes) error {
 	}
 	_, err := a.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupVolumes{GroupVolumes: k}})
 	if replica.IsRefused(err) {
-		return errors.New(err.Error()) // unlike other refusals, this one fails a start
+		return message.OfError(err).Err() // unlike other refusals, this one fails a start
 	}
 	return err
 }

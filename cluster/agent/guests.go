@@ -11,6 +11,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/qga"
 )
 
@@ -204,8 +205,9 @@ func (a *Agent) answerWatch(ctx context.Context, act cluster.AnswerWatch) error 
 	if mc == nil {
 		return nil
 	}
+	why := act.CodedWhy.Or(act.Why)
 	_, err := a.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupAnswer{GroupAnswer: &pb.GroupAnswer{
-		Name: act.Group, Epoch: act.Epoch, Act: act.Act, To: act.To, Why: act.Why,
+		Name: act.Group, Epoch: act.Epoch, Act: act.Act, To: act.To, Why: why.String(), CodedWhy: messagepb.Of(why),
 	}}})
 	if err != nil {
 		return err
@@ -219,7 +221,7 @@ func (a *Agent) answerWatch(ctx context.Context, act cluster.AnswerWatch) error 
 		if err := a.callWithTimeout(ctx, killTimeout, mc.Kill); err != nil {
 			return err
 		}
-		_, err = a.Propose(ctx, a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_FAILED, act.Why))
+		_, err = a.Propose(ctx, a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_FAILED, act.CodedWhy.Or(act.Why)))
 	}
 	return err
 }

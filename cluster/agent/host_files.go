@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -14,6 +13,8 @@ import (
 
 	"quorate/cluster/access"
 	"quorate/internal/beneath"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 	"quorate/resources/vm/hostfile"
@@ -49,13 +50,12 @@ func ByRoot(ctx context.Context, passedOn bool) bool {
 }
 
 // errNotShared returns the error for a file that a VM may not use, with the remedy.
-func (f hostFiles) errNotShared(path, why string) error {
-	places := f.storage
+func (f hostFiles) errNotShared(path string, why message.Text) error {
+	places := message.Plain(f.storage)
 	if f.media != "" {
-		places += " or " + f.media
+		places = message.Concat(places, catalog.OrMediaDirectory.With(f.media))
 	}
-	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf("%s %s %s, and a request over the network cannot give a VM other files: "+
-		"upload it with `clusterctl media add FILE`, or run this command as root on the node that has it", path, why, places))
+	return connect.NewError(connect.CodePermissionDenied, catalog.HostFileOutside.Err(path, why, places))
 }
 
 // IsBelow reports whether a clean absolute path is inside a directory.
@@ -87,16 +87,16 @@ func (f hostFiles) containsRealPath(lies string) bool {
 // so that the caller cannot learn whether it exists.
 func (f hostFiles) openShared(path string) (*os.File, error) {
 	if !filepath.IsAbs(path) || !f.containsLexically(path) {
-		return nil, f.errNotShared(path, "is not below")
+		return nil, f.errNotShared(path, catalog.IsNotBelow.With())
 	}
 	file, lies, err := beneath.Pin(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, rpcerr.NotFoundf("there is no file %s: see `clusterctl media list`", path)
+		return nil, rpcerr.NotFound(catalog.NoSuchHostFile.Err(path))
 	} else if err != nil {
 		return nil, err
 	}
 	if !f.containsRealPath(lies) {
-		err = f.errNotShared(path, "is a link to a file that is not below")
+		err = f.errNotShared(path, catalog.LinksOutside.With())
 	} else {
 		err = checkRegular(file)
 	}
@@ -110,7 +110,7 @@ func (f hostFiles) openShared(path string) (*os.File, error) {
 // checkRegular refuses directories, devices, pipes and sockets.
 func checkRegular(f *os.File) error {
 	if err := beneath.CheckRegular(f); err != nil {
-		return rpcerr.Refusedf("%w", err)
+		return rpcerr.Refused(err)
 	}
 	return nil
 }
@@ -119,8 +119,7 @@ func checkRegular(f *os.File) error {
 func (f hostFiles) forMachine(folder, path string) (*os.File, error) {
 	if !f.containsLexically(path) {
 		if !writableOnlyByRoot(folder) {
-			return nil, fmt.Errorf("%s is not below %s, and users other than root can write the settings in %s, which name it: %s",
-				path, f.storage, folder, chownAdvice(folder))
+			return nil, catalog.UntrustedSettingsPath.Err(path, f.storage, folder, chownAdvice(folder))
 		}
 		file, _, err := beneath.Pin(path)
 		return file, err
@@ -145,7 +144,7 @@ func (f hostFiles) forMachine(folder, path string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, fmt.Errorf("%s is a link to a file outside %s: name the file itself in %s", path, f.storage, vm.SettingsPath(folder))
+	return nil, catalog.LinkOutsideStorage.Err(path, f.storage, vm.SettingsPath(folder))
 }
 
 // checkForeignFile refuses a file in the directory of another VM or group, unless only root and the volume's
@@ -172,13 +171,12 @@ func (f hostFiles) checkForeignFile(folder, lies string) error {
 	if !on || IsBelow(home, lies) || IsBelow(mediaFolder, inVolume) || !strings.Contains(inVolume, "/") {
 		return nil
 	}
-	return fmt.Errorf("%s is outside the directory %s, whose settings can be written by users other than root: %s",
-		lies, folder, chownAdvice(folder))
+	return catalog.OutsideUntrustedDirectory.Err(lies, folder, chownAdvice(folder))
 }
 
 // chownAdvice returns the commands with which root takes ownership of a VM's settings.
-func chownAdvice(folder string) string {
-	return fmt.Sprintf("to allow it, run `chown root: %[1]s %[2]s && chmod go-w %[1]s %[2]s`", folder, vm.SettingsPath(folder))
+func chownAdvice(folder string) message.Text {
+	return catalog.ChownAdvice.With(folder, vm.SettingsPath(folder))
 }
 
 // linkOfRoot returns the target of a symlink that root created directly in folder, or "" if path is not such
@@ -212,7 +210,7 @@ func writableOnlyBy(folder string, users ...int) bool {
 func (s *Server) CheckFileFromPeer(path string) error {
 	f := s.files()
 	if !filepath.IsAbs(path) {
-		return errors.New("it is outside the VM's directory")
+		return catalog.OutsideVMDirectory.Err()
 	}
 	file, realPath, err := beneath.Pin(path)
 	if errors.Is(err, fs.ErrNotExist) && isMediumPath(f.storage, f.media, filepath.Clean(path)) {
@@ -234,7 +232,7 @@ func (s *Server) CheckFileFromPeer(path string) error {
 		media, _ = filepath.EvalSymlinks(f.media)
 	}
 	if !isMediumPath(storage, media, realPath) {
-		return errors.New("it is in the directory of another VM or group")
+		return catalog.InOtherVMDirectory.Err()
 	}
 	return nil
 }

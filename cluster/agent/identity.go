@@ -10,8 +10,8 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/resources/vm"
 )
 
@@ -27,8 +27,7 @@ func (a *Agent) Identified(name, folder string, renew bool) (vm.Settings, error)
 	names := slices.Sorted(maps.Keys(others))
 	for _, other := range names { // checked first, because a new identity does not resolve a shared disk
 		if disk := (vm.Place{Settings: settings, Folder: folder}).SharedDisk(others[other]); disk != "" {
-			return settings, rpcerr.Refusedf("%s uses %s, and so does %s: copy that disk, and name the copy in %s",
-				name, disk, other, vm.SettingsPath(folder))
+			return settings, rpcerr.Refused(catalog.DiskSharedWithVM.Err(name, disk, other, vm.SettingsPath(folder)))
 		}
 	}
 	if renew && !a.Known(name) {
@@ -41,8 +40,7 @@ func (a *Agent) Identified(name, folder string, renew bool) (vm.Settings, error)
 	}
 	for _, other := range names {
 		if both := (vm.Place{Settings: settings, Folder: folder}).Shares(others[other]); both != "" {
-			return settings, rpcerr.Refusedf("%s has %s, which %s has too: if it is a copy, `clusterctl vm add %s --new-identity` gives it a UUID "+
-				"and addresses of its own", name, both, other, shell.Quote(name))
+			return settings, rpcerr.Refused(catalog.IdentityDuplicate.Err(name, both, other))
 		}
 	}
 	return settings, nil

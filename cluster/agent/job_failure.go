@@ -1,14 +1,14 @@
 package agent
 
 import (
-	"fmt"
 	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
-	"quorate/cluster"
-	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/notes"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 const (
@@ -67,11 +67,9 @@ func (a *Agent) ReportJob(job, subject string, err error) {
 	if subject == "" {
 		subject = a.ID.NodeName
 	}
-	note := &pb.Note{
-		Level: cluster.Warning, Kind: "job-failed", Subject: subject, Text: fmt.Sprintf("%s has failed on %s: %v", job, a.ID.NodeName, err),
-	}
+	note := notes.Command(subject, catalog.JobFailed.With(job, a.ID.NodeName, message.OfError(err)))
 	a.clock().Go(func() {
-		if _, err := a.Propose(a.Ctx, &pb.Command{Kind: &pb.Command_Note{Note: note}}); err != nil {
+		if _, err := a.Propose(a.Ctx, note); err != nil {
 			a.jobs.reported.Delete(job) // the next failure retries the event
 		}
 	})

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/peer"
+	"quorate/internal/catalog"
 	"quorate/resources"
 )
 
@@ -95,7 +95,7 @@ func (a *Agent) loadOf(ctx context.Context, id uint64) (cluster.NodeLoad, error)
 	if id == a.ID.NodeID {
 		l, known := a.Meter.Load()
 		if !known {
-			return l, errors.New("not measured yet")
+			return l, catalog.LoadNotMeasured.Err()
 		}
 		return l, nil
 	}

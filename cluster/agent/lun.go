@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/disk"
+	"quorate/internal/catalog"
 )
 
 const (
@@ -123,7 +123,7 @@ func (p *lunPaths) probe(ctx context.Context, l *lunPath, lun *disk.LUN) error {
 			return err
 		}
 		if id := opened.Info().ID; id != l.id {
-			return errors.Join(fmt.Errorf("%s is the LUN %q, not %q", l.url, id, l.id), opened.Close())
+			return errors.Join(catalog.LUNIdentityDiffers.Err(l.url, id, l.id), opened.Close())
 		}
 		*lun = opened
 	}

@@ -18,9 +18,10 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/beneath"
+	"quorate/internal/catalog"
 	"quorate/internal/image"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/resources/media"
 	"quorate/resources/vm"
 )
@@ -113,18 +114,16 @@ func (a *Agent) MediumNamed(name, volume string) (MediaPlace, media.Medium, erro
 		for _, p := range at {
 			paths = append(paths, filepath.Join(p.Folder, base))
 		}
-		return MediaPlace{}, found, rpcerr.Invalidf("there are several images named %q: specify one by its path, %s",
-			name, strings.Join(paths, " or "))
+		return MediaPlace{}, found, rpcerr.Invalid(catalog.ImageNameAmbiguous.Err(name, message.ListOf(paths, " or ")))
 	case fault != nil:
 		return MediaPlace{}, found, fault
 	case len(alike) == 1:
 		return alike[0], same, nil
 	case len(alike) > 1:
-		return MediaPlace{}, found, rpcerr.NotFoundf("there is no image %q, but several names differ from it only in case: "+
-			"write the name exactly as `clusterctl media list` shows it", name)
+		return MediaPlace{}, found, rpcerr.NotFound(catalog.ImageNameCase.Err(name))
 	}
 	return MediaPlace{}, found,
-		rpcerr.NotFoundf("there is no image %q: see `clusterctl media list`, and upload one with `clusterctl media add FILE`", name)
+		rpcerr.NotFound(catalog.NoSuchImage.Err(name))
 }
 
 // pathOf resolves a file given for a VM, which is an absolute path or the name of an image in a media
@@ -134,7 +133,7 @@ func (a *Agent) pathOf(named string) (string, error) {
 		return named, nil
 	}
 	if strings.Contains(named, "/") {
-		return "", rpcerr.Invalidf("give an absolute path or the name of an uploaded image, not %q", named)
+		return "", rpcerr.Invalid(catalog.ImagePathRelative.Err(named))
 	}
 	place, one, err := a.MediumNamed(named, "")
 	return filepath.Join(place.Folder, one.Name), err
@@ -152,8 +151,7 @@ func (a *Agent) OpenNamed(named string, root bool) (*os.File, string, error) {
 	}
 	f, _, err := beneath.Pin(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = rpcerr.NotFoundf("there is no file %s on %s: give an existing file or an uploaded image (`clusterctl media list`)",
-			path, a.ID.NodeName)
+		err = rpcerr.NotFound(catalog.NoSuchFileOnNode.Err(path, a.ID.NodeName))
 	}
 	return f, path, err
 }
@@ -296,13 +294,11 @@ func (a *Agent) Unused(path string) error {
 	a.DB.View(func(s *pb.State) { importing = cluster.ImportingFrom(s, path) })
 	switch names := by[path]; {
 	case importing != "":
-		return rpcerr.Refusedf("the disks of %s are still being copied from %s: wait for that (`clusterctl task list`)", importing, path)
+		return rpcerr.Refused(catalog.ImageBeingCopied.Err(importing, path))
 	case len(names) > 0:
-		return rpcerr.Refusedf("%s is used by %s: eject it first with `clusterctl vm eject %s`",
-			path, strings.Join(names, ", "), shell.Quote(names[0]))
+		return rpcerr.Refused(catalog.ImageInUse.Err(path, message.ListOf(names, ", "), names[0]))
 	case len(unknown) > 0:
-		return rpcerr.Refusedf("VMs on %s may use %s, and their settings cannot be read now: see `clusterctl csv list`",
-			strings.Join(unknown, ", "), path)
+		return rpcerr.Refused(catalog.ImageMaybeInUse.Err(message.ListOf(unknown, ", "), path))
 	}
 	return nil
 }

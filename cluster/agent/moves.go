@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -19,7 +18,10 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 	"quorate/internal/hold"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/migration"
 	migrator "quorate/migration/agent"
 	"quorate/migration/migrationpb"
@@ -102,7 +104,7 @@ func (a *Agent) GroupNow(ctx context.Context, name string) (*pb.Group, error) {
 		}
 	})
 	if g == nil {
-		return nil, fmt.Errorf("there is no group %q", name)
+		return nil, catalog.GroupUnknown.Err(name)
 	}
 	return g, nil
 }
@@ -114,11 +116,11 @@ func (v *moves) Prepare(ctx context.Context, o *migrationpb.Offer) (Machine, err
 		return nil, err
 	}
 	if g.Migration == nil || g.Migration.To != v.a.ID.NodeID || g.Epoch != o.Epoch {
-		return nil, fmt.Errorf("no migration of %s to this node is in progress at epoch %d", o.Vm, o.Epoch)
+		return nil, catalog.NoIncomingMigration.Err(o.Vm, o.Epoch)
 	}
 	settings, err := vm.Parse(o.Settings)
 	if err != nil {
-		return nil, fmt.Errorf("read the running settings of %s: %w", o.Vm, err)
+		return nil, catalog.RunningSettingsUnreadable.Err(o.Vm, err)
 	}
 	v.mu.Lock()
 	v.coming[o.Vm] = settings.MemoryMiB
@@ -176,9 +178,12 @@ func (v *moves) Renounce(ctx context.Context, name string, o *migrationpb.Offer)
 		}
 		id = g.Migration.GetId()
 	}
-	reason := o.Source + " does not respond, although the VM was copied completely to the target"
+	reason := catalog.SourceSilentAfterCopy.With(o.Source)
 	_, err := v.a.Propose(ctx, &pb.Command{
-		Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: o.Vm, Id: id, Reason: reason}},
+		Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{
+			Group: o.Vm, Id: id, Reason: reason.String(),
+			CodedReason: messagepb.Of(reason),
+		}},
 	})
 	return err
 }
@@ -187,10 +192,10 @@ func (v *moves) Renounce(ctx context.Context, name string, o *migrationpb.Offer)
 func (v *moves) run(ctx context.Context, act cluster.MoveMachine) error {
 	mc := v.a.Machine(act.Group)
 	if mc == nil {
-		return v.end(ctx, act, "the VM has stopped")
+		return v.end(ctx, act, catalog.VMHasStopped.With())
 	}
 	if _, err := v.a.Storage.settle(ctx, act.Group); err != nil {
-		return v.end(ctx, act, err.Error())
+		return v.end(ctx, act, message.OfError(err))
 	}
 	if err := v.awaitFormerTarget(ctx, act.Group); err != nil {
 		return err
@@ -207,12 +212,12 @@ func (v *moves) run(ctx context.Context, act cluster.MoveMachine) error {
 		return v.awaitTurn(ctx, act)
 	}})
 	if err != nil {
-		return v.end(ctx, act, err.Error())
+		return v.end(ctx, act, message.OfError(err))
 	}
 	attempt := &outgoingMigration{Transfer: src}
 	res, ran := v.drive(ctx, act, attempt)
 	if !ran {
-		return v.end(ctx, act, "cancelled: by the administrator")
+		return v.end(ctx, act, catalog.CancelledByAdministrator.With())
 	}
 	if attempt.yields != nil && res.Outcome == migration.Stayed {
 		return v.requeue(ctx, act, attempt.yields.Backup)
@@ -227,7 +232,7 @@ func (v *moves) run(ctx context.Context, act cluster.MoveMachine) error {
 	if res.Outcome == migration.Moved || res.Outcome == migration.MovedUnseen || res.Outcome == migration.OutcomeNone {
 		return nil
 	}
-	return v.end(ctx, act, res.Reason)
+	return v.end(ctx, act, res.CodedReason.Or(res.Reason))
 }
 
 // drive runs a migration, unless it was cancelled during planning.
@@ -255,7 +260,7 @@ func (v *moves) awaitTurn(ctx context.Context, act cluster.MoveMachine) error {
 		v.a.DB.View(func(s *pb.State) { begun, there = cluster.MigrationTurn(s, act.Group, act.Migration) })
 		switch {
 		case !there:
-			return errors.New("the cluster cancelled the migration while it was queued")
+			return catalog.CancelledInQueue.Err()
 		case begun:
 			hold.At(ctx, "migration", act.Group)
 			v.updateSources(func() {
@@ -346,16 +351,15 @@ func bandwidthShare(all int64, among int, own int64) int64 {
 	return rate
 }
 
-// TellEvent records an event about a migration or storage move.
+// TellEvent records an event that has no code.
+//
+// Deprecated: Use Agent.Note.
 func (v *moves) TellEvent(level, kind, subject, text string) {
-	cmd := &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: kind, Subject: subject, Text: text}}}
-	if _, err := v.a.Propose(v.a.Ctx, cmd); err != nil && v.a.Ctx.Err() == nil {
-		v.a.Log.Warn("cannot record an event", zap.String("event", text), zap.Error(err))
-	}
+	v.a.record(&pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: kind, Subject: subject, Text: text}}})
 }
 
 // end commits that a migration has ended and the VM stays on this node.
-func (v *moves) end(ctx context.Context, act cluster.MoveMachine, reason string) error {
+func (v *moves) end(ctx context.Context, act cluster.MoveMachine, reason message.Text) error {
 	v.mu.Lock()
 	if up := v.updates[act.Migration]; up == nil || !up.Done {
 		v.mu.Unlock()
@@ -364,13 +368,16 @@ func (v *moves) end(ctx context.Context, act cluster.MoveMachine, reason string)
 		v.mu.Unlock()
 	}
 	_, err := v.a.Propose(ctx, &pb.Command{
-		Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: act.Group, Id: act.Migration, Reason: reason}},
+		Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{
+			Group: act.Group, Id: act.Migration, Reason: reason.String(),
+			CodedReason: messagepb.Of(reason),
+		}},
 	})
 	return err
 }
 
 // failedUpdate returns the final status of a migration that ended before its copy started.
-func (v *moves) failedUpdate(up *apipb.MigrationUpdate, act cluster.MoveMachine, reason string) *apipb.MigrationUpdate {
+func (v *moves) failedUpdate(up *apipb.MigrationUpdate, act cluster.MoveMachine, reason message.Text) *apipb.MigrationUpdate {
 	out := &apipb.MigrationUpdate{Id: act.Migration, Vm: act.Group}
 	if up != nil {
 		out = proto.Clone(up).(*apipb.MigrationUpdate)
@@ -380,7 +387,8 @@ func (v *moves) failedUpdate(up *apipb.MigrationUpdate, act cluster.MoveMachine,
 			out.From, out.To = cluster.NodeName(s, act.From), cluster.NodeName(s, act.To)
 		}
 	})
-	out.Done, out.Result, out.Reason, out.Phase = true, "failed", reason, migration.PhaseOver.String()
+	out.Done, out.Result, out.Reason, out.CodedReason, out.Phase = true, "failed", reason.String(), messagepb.Of(reason),
+		migration.PhaseOver.String()
 	return out
 }
 
@@ -439,7 +447,7 @@ func (v *moves) cancel(ctx context.Context, name string) error {
 		mig := s.Groups[name].GetMigration()
 		act.Migration, act.From, act.To = mig.GetId(), mig.GetFrom(), mig.GetTo()
 	})
-	return v.end(ctx, act, "cancelled: by the administrator")
+	return v.end(ctx, act, catalog.CancelledByAdministrator.With())
 }
 
 // recover resumes or kills a process that a previous clusterd left in the middle of a migration.
@@ -463,7 +471,7 @@ func (v *moves) recover(ctx context.Context, act cluster.RecoverMachine) error {
 	})
 	if err == nil && done == migration.ActLeave {
 		// The error is logged once, and the action is retried later.
-		return fmt.Errorf("the process of %s is paused and was left unchanged: check its console", act.Group)
+		return catalog.PausedProcessLeft.Err(act.Group)
 	}
 	v.a.clearStates(mc.Folder(), act.Group) // left by a failed save
 	v.a.Log.Info("VM recovered", zap.String("name", act.Group), zap.Stringer("action", done), zap.Error(err))
@@ -513,7 +521,9 @@ func (v *moves) progress(id uint64, p migration.Progress) {
 
 func (v *moves) result(id uint64, r migrator.Result) {
 	v.change(id, func(up *apipb.MigrationUpdate) {
-		up.Done, up.Reason, up.Bytes, up.Rounds, up.Phase = true, r.Reason, r.Bytes, r.Rounds, migration.PhaseOver.String()
+		reason := r.CodedReason.Or(r.Reason)
+		up.Done, up.Reason, up.CodedReason, up.Bytes, up.Rounds, up.Phase = true, reason.String(), messagepb.Of(reason), r.Bytes, r.Rounds,
+			migration.PhaseOver.String()
 		up.Carriage = r.Carriage.String()
 		up.TotalMs, up.PauseUs, up.QemuPauseMs = r.Total.Milliseconds(), r.Pause.Microseconds(), r.QEMUPause.Milliseconds()
 		switch r.Outcome {

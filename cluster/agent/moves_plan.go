@@ -3,17 +3,17 @@ package agent
 import (
 	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"path/filepath"
 	"strconv"
-	"strings"
 
 	"go.uber.org/zap"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/migration"
 	migrator "quorate/migration/agent"
 	"quorate/migration/migrationpb"
@@ -82,7 +82,7 @@ func (v *moves) plan(ctx context.Context, act cluster.MoveMachine, mc Machine) (
 		}
 	})
 	if p.to == "" {
-		return nil, fmt.Errorf("node %d is no longer in the cluster", act.To)
+		return nil, catalog.TargetLeftCluster.Err(act.To)
 	}
 	v.publish(&apipb.MigrationUpdate{Id: act.Migration, Vm: act.Group, From: p.from, To: p.to, Phase: "prepare", AtMs: asked})
 	settings, err := mc.Now(ctx)
@@ -91,11 +91,10 @@ func (v *moves) plan(ctx context.Context, act cluster.MoveMachine, mc Machine) (
 	}
 	found, err := v.a.Suits(ctx, settings, volume, act.To)
 	if err != nil {
-		return nil, fmt.Errorf("cannot check whether %s can run the VM. Retry the migration when `clusterctl node list` shows %s up: %w",
-			p.to, p.to, err)
+		return nil, catalog.TargetUnchecked.Err(p.to, err)
 	}
 	if bad := faults(found); len(bad) > 0 {
-		return nil, errors.New(strings.Join(bad, "; "))
+		return nil, message.Join(bad, "; ").Err()
 	}
 	text, err := settings.Encode()
 	if err != nil {
@@ -105,7 +104,7 @@ func (v *moves) plan(ctx context.Context, act cluster.MoveMachine, mc Machine) (
 	if err != nil {
 		return nil, err
 	}
-	way, dial, skipped, err := v.a.FindRoute(ctx, act.To, port, ways)
+	way, dial, skipped, err := v.a.CodedFindRoute(ctx, act.To, port, ways)
 	if err != nil {
 		return nil, err
 	}
@@ -116,10 +115,11 @@ func (v *moves) plan(ctx context.Context, act cluster.MoveMachine, mc Machine) (
 	v.a.Log.Info("migration", zap.String("machine", act.Group), zap.String("to", p.to), zap.String("network", way.Network),
 		zap.Stringer("carriage", c), zap.String("why", why))
 	v.change(act.Migration, func(up *apipb.MigrationUpdate) {
-		up.Network, up.Carriage, up.Note = way.Network, c.String(), strings.Join(skipped, "; ")
+		note := message.Join(skipped, "; ")
+		up.Network, up.Carriage, up.Note, up.CodedNote = way.Network, c.String(), note.String(), messagepb.Of(note)
 	})
 	for _, text := range skipped {
-		v.TellEvent(cluster.Warning, "migration-path", act.Group, text)
+		v.a.Note(act.Group, catalog.MigrationPath.With(text))
 	}
 	p.own = limits.Bandwidth
 	p.config = migrator.SourceConfig{
@@ -128,7 +128,7 @@ func (v *moves) plan(ctx context.Context, act cluster.MoveMachine, mc Machine) (
 		Machine: mc.(migrator.QEMU), Dial: dial, Carriage: c, Options: limits,
 		Progress: func(p migration.Progress) { v.progress(act.Migration, p) },
 		Note: func(text string) {
-			v.change(act.Migration, func(up *apipb.MigrationUpdate) { up.Note = text })
+			v.change(act.Migration, func(up *apipb.MigrationUpdate) { up.Note, up.CodedNote = text, nil })
 		},
 		Log: v.a.Log.Named("migration"),
 	}

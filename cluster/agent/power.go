@@ -3,12 +3,14 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/fence/power"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // powerRetry is the delay before a fence agent is asked again to power a node on.
@@ -32,7 +34,7 @@ func (a *Agent) switchOff(ctx context.Context, act cluster.SwitchOff) error {
 	}
 	switch {
 	case err != nil:
-		return a.reportPowerFailure(ctx, act.Node, act.Epoch, "cannot be switched off", err)
+		return a.reportPowerFailure(ctx, act.Node, act.Epoch, catalog.PowerOffFailed.With(), err)
 	case !a.staysOff(act): // another node has already power-cycled the node
 		return a.switchOn(ctx, cluster.SwitchOn(act))
 	}
@@ -74,7 +76,7 @@ func (a *Agent) powerOn(ctx context.Context, act cluster.SwitchOn) error {
 		if err == nil {
 			return nil
 		}
-		err = a.reportPowerFailure(ctx, act.Node, act.Epoch, "cannot be switched on again", err)
+		err = a.reportPowerFailure(ctx, act.Node, act.Epoch, catalog.PowerOnFailed.With(), err)
 		if a.sleep(ctx, powerRetry) != nil {
 			return err
 		}
@@ -82,9 +84,10 @@ func (a *Agent) powerOn(ctx context.Context, act cluster.SwitchOn) error {
 }
 
 // reportPowerFailure commits that an attempt to switch a node's power has failed.
-func (a *Agent) reportPowerFailure(ctx context.Context, node, epoch uint64, what string, err error) error {
+func (a *Agent) reportPowerFailure(ctx context.Context, node, epoch uint64, what message.Text, err error) error {
+	why := catalog.WithCause.With(what, message.OfError(err))
 	_, perr := a.Propose(ctx, &pb.Command{
-		Kind: &pb.Command_PowerFailed{PowerFailed: &pb.PowerFailed{Node: node, Epoch: epoch, Why: fmt.Sprintf("%s: %v", what, err)}},
+		Kind: &pb.Command_PowerFailed{PowerFailed: &pb.PowerFailed{Node: node, Epoch: epoch, Why: why.String(), CodedWhy: messagepb.Of(why)}},
 	})
 	return errors.Join(err, perr)
 }

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,7 +14,9 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/trust"
+	"quorate/internal/catalog"
 	"quorate/internal/choice"
+	"quorate/internal/message"
 	"quorate/migration"
 	"quorate/resources"
 	"quorate/resources/vm"
@@ -207,8 +208,7 @@ func ChosenModel(s *pb.State, name string, force bool) (string, error) {
 		return "", err
 	}
 	if lacks := migration.Lacking(name, nodes); len(lacks) > 0 && !force {
-		return "", fmt.Errorf("not every node supports the CPU model %s: %s. Choose another (`clusterctl cluster cpu show`), "+
-			"or use --force to set it anyway", name, strings.Join(lacks, "; "))
+		return "", catalog.CPUModelUnsupported.Err(name, message.ListOf(lacks, "; "))
 	}
 	return name, nil
 }
@@ -223,4 +223,4 @@ func ModelNamed(text string) string {
 }
 
 // ErrUnknownModel means that a CPU model cannot be used as a cluster's model.
-var ErrUnknownModel = errors.New("it is not a valid CPU model for a cluster")
+var ErrUnknownModel = catalog.CPUModelInvalid.Err()

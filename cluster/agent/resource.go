@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net/netip"
 	"path/filepath"
@@ -15,6 +14,9 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/rpcerr"
 	"quorate/resources"
 	"quorate/resources/filesystem"
 	"quorate/resources/name"
@@ -66,7 +68,7 @@ func (r *roles) Runner(group string, res *pb.Resource, all []*pb.Resource, nodeE
 	case res.Type == resources.TypeOCF:
 		return OcfAgent(r.Host, group, res)
 	}
-	return unsupportedRunner{fmt.Errorf("this version of Quorate does not support resources of type %s", res.Type)}
+	return unsupportedRunner{catalog.ResourceTypeUnsupported.Err(res.Type)}
 }
 
 // DiskOf returns the mount point of the disk among a group's resources that has a path, or an empty string.
@@ -166,10 +168,10 @@ func (h addressRunner) Check(ctx context.Context, _ bool) (bool, error) {
 	if !slices.Contains(st.Msg.Addresses, h.ip) {
 		return false, nil
 	}
-	lost := ""
-	h.a.DB.View(func(s *pb.State) { lost = cluster.AddressLost(s, h.ip, h.a.ID.NodeID) })
-	if lost != "" {
-		return true, errors.New(lost)
+	lost := message.Text{}
+	h.a.DB.View(func(s *pb.State) { lost = cluster.CodedAddressLost(s, h.ip, h.a.ID.NodeID) })
+	if !lost.IsZero() {
+		return true, lost.Err()
 	}
 	return true, nil
 }
@@ -178,7 +180,7 @@ func (h addressRunner) Check(ctx context.Context, _ bool) (bool, error) {
 func Plain(err error) error {
 	var said *connect.Error
 	if errors.As(err, &said) {
-		return errors.New(said.Message())
+		return rpcerr.TextOf(said).Err()
 	}
 	return err
 }

@@ -2,11 +2,12 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/qmp"
 	"quorate/resources/vm"
 )
@@ -42,7 +43,8 @@ func (a *Agent) resume(ctx context.Context, name string) error {
 	last := a.resumes[name]
 	a.mu.Unlock()
 	if mc == nil || a.now().Before(last.at) {
-		return &replica.RefusedError{Result: &pb.Result{Message: name + " stays paused for now, because its disk has just failed again"}}
+		messageText := catalog.ResumeDiskFailedAgain.With(name)
+		return &replica.RefusedError{Result: &pb.Result{Message: messageText.String(), CodedMessage: messagepb.Of(messageText)}}
 	}
 	err := a.resumeAndWatch(ctx, mc)
 	if err == nil {
@@ -82,7 +84,7 @@ func (a *Agent) resumeAndWatch(ctx context.Context, mc Machine) error {
 			return err
 		}
 		if !st.Running {
-			return fmt.Errorf("the disk of %s still fails: QEMU has paused it again (%s)", mc.Name(), st.Status)
+			return catalog.ResumeDiskStillFails.Err(mc.Name(), st.Status)
 		}
 	}
 	return nil

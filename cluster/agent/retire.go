@@ -5,6 +5,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // Retire is called before clusterd stops. If the node is drained for its shutdown, Retire stops everything on the node and reports
@@ -23,5 +24,5 @@ func (a *Agent) Retire(ctx context.Context) error {
 		return nil
 	}
 	a.retired.Store(true) // otherwise the node would come up again as soon as it is down
-	return a.reportStopped(ctx, epoch, "it is shutting down, and stopped everything")
+	return a.reportStopped(ctx, epoch, catalog.StoppedForShutdown.With())
 }

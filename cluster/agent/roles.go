@@ -15,6 +15,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/message"
 	"quorate/resources"
 	"quorate/resources/service"
 )
@@ -135,7 +136,7 @@ func (r *roles) syncGroup(g *pb.Group, node uint64) *role {
 			for _, ms := range res.FailedMs {
 				at = append(at, time.UnixMilli(ms))
 			}
-			one.machine.Recall(res.Name, at, res.Fault)
+			one.machine.CodedRecall(res.Name, at, res.CodedFault.Text(res.Fault))
 		}
 	}
 	return one
@@ -244,7 +245,7 @@ func (a *Agent) IsRole(group string) (is bool) {
 // startRole commits that a group runs on this node, which authorizes the start, and starts the group. A group
 // that was already online when clusterd started keeps its reported status.
 func (a *Agent) startRole(ctx context.Context, act cluster.StartMachine) error {
-	cmd := a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_STARTING, "")
+	cmd := a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_STARTING, message.Text{})
 	a.DB.View(func(s *pb.State) {
 		if st := s.Groups[act.Group].GetStatus(); st.GetEpoch() == act.Epoch && st.GetNode() == a.ID.NodeID &&
 			st.State == pb.GroupState_GROUP_STATE_ONLINE {

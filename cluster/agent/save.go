@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"strings"
 	"time"
@@ -18,7 +17,9 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 	"quorate/internal/hold"
+	"quorate/internal/message"
 	"quorate/migration"
 	"quorate/resources/vm"
 	"quorate/resources/vm/overlay"
@@ -63,7 +64,7 @@ func (a *Agent) save(ctx context.Context, act cluster.SaveMachine) error {
 	case replica.IsRefused(err):
 		return a.abortSave(ctx, mc, act, errors.Join(err, a.World.Machines.RemoveState(path)))
 	case err != nil:
-		return fmt.Errorf("save %s: %w", act.Group, err)
+		return catalog.SaveFailed.Err(act.Group, err)
 	}
 	a.Log.Info("VM saved", zap.String("name", act.Group), zap.Uint64("save", act.Save), zap.Int64("bytes", cmd.GetGroupSaved().Size),
 		zap.Duration("took", a.since(began)))
@@ -106,8 +107,7 @@ func (a *Agent) writeState(ctx context.Context, mc Machine, act cluster.SaveMach
 	case wctx.Err() != nil && ctx.Err() == nil:
 		return nil, context.Cause(wctx)
 	case errors.Is(err, unix.ENOSPC):
-		return nil, fmt.Errorf("%s ran out of space: the VM's memory needs up to %d MiB, and the volume has other users too: %w",
-			act.Volume, settings.MemoryMiB, err)
+		return nil, catalog.SaveOutOfSpace.Err(act.Volume, settings.MemoryMiB, err)
 	case err != nil:
 		return nil, err
 	}
@@ -120,14 +120,14 @@ func (a *Agent) writeState(ctx context.Context, mc Machine, act cluster.SaveMach
 func (a *Agent) watchSave(ctx context.Context, cancel context.CancelCauseFunc, act cluster.SaveMachine) {
 	for {
 		next := a.DB.Next()
-		over := ""
+		over := message.Text{}
 		a.DB.View(func(s *pb.State) {
 			if g := s.Groups[act.Group]; g.GetSaving().GetId() != act.Save {
-				over = cmp.Or(g.GetNotSaved(), "it was cancelled")
+				over = cmp.Or(g.GetCodedNotSaved().Text(g.GetNotSaved()), catalog.WasCancelled.With())
 			}
 		})
-		if over != "" {
-			cancel(errors.New(over))
+		if !over.IsZero() {
+			cancel(over.Err())
 			return
 		}
 		if a.waitClosed(ctx, next) != nil {
@@ -142,11 +142,10 @@ func (a *Agent) watchSave(ctx context.Context, cancel context.CancelCauseFunc, a
 func (a *Agent) checkStateSpace(folder, volume string, memoryMiB int64) error {
 	free, err := a.World.Machines.Room(folder)
 	if err != nil {
-		return fmt.Errorf("determine the free space for the VM's state: %w", err)
+		return catalog.SaveSpaceUnknown.Err(err)
 	}
 	if free < memoryMiB {
-		return fmt.Errorf("%s has too little space: the state can be as large as the memory, %d MiB, and %d MiB are free",
-			volume, memoryMiB, free)
+		return catalog.SaveNeedsSpace.Err(volume, memoryMiB, free)
 	}
 	return nil
 }
@@ -154,7 +153,7 @@ func (a *Agent) checkStateSpace(folder, volume string, memoryMiB int64) error {
 // abortSave commits the end of a failed save, and resumes the VM. If that fails, RecoverMachine takes over.
 func (a *Agent) abortSave(ctx context.Context, mc Machine, act cluster.SaveMachine, why error) error {
 	ctx = context.WithoutCancel(ctx)
-	if _, err := a.Propose(ctx, cluster.EndSave(act.Group, act.Save, why.Error())); err != nil && !replica.IsRefused(err) {
+	if _, err := a.Propose(ctx, cluster.CodedEndSave(act.Group, act.Save, message.OfError(why))); err != nil && !replica.IsRefused(err) {
 		return errors.Join(why, err)
 	}
 	// The save can no longer be committed, but it may have been committed already.
@@ -165,7 +164,7 @@ func (a *Agent) abortSave(ctx context.Context, mc Machine, act cluster.SaveMachi
 	if g.Saved != nil || g.Owner != a.ID.NodeID || g.Epoch != act.Epoch {
 		return why
 	}
-	return errors.Join(fmt.Errorf("save %s: %w", act.Group, why), mc.Cont(ctx))
+	return errors.Join(catalog.SaveFailed.Err(act.Group, why), mc.Cont(ctx))
 }
 
 // restore resumes a VM from its saved state. The order is: load the state paused, commit that the state is
@@ -181,11 +180,11 @@ func (a *Agent) restore(ctx context.Context, folder string, act cluster.StartMac
 		}
 	})
 	if saved == nil {
-		return nil, fmt.Errorf("its saved state %d was discarded in the meantime", act.Saved)
+		return nil, catalog.SavedStateDiscarded.Err(act.Saved)
 	}
 	bad, err := a.World.Machines.Unsuited(ctx, act.Group, volume, saved.By, a.ID.NodeID)
 	if err == nil && len(bad) > 0 {
-		err = fmt.Errorf("its saved state cannot be restored here: %s", strings.Join(bad, "; "))
+		err = catalog.SavedStateUnfit.Err(message.ListOf(bad, "; "))
 	}
 	if err != nil {
 		return nil, err
@@ -221,7 +220,7 @@ func (a *Agent) restore(ctx context.Context, folder string, act cluster.StartMac
 }
 
 // errStartCancelled aborts the loading of a saved state. The state is kept.
-var errStartCancelled = errors.New("its start was cancelled")
+var errStartCancelled = catalog.StartCancelled.Err()
 
 // whileStartWanted returns a context that is cancelled when the VM should no longer start.
 func (a *Agent) whileStartWanted(ctx context.Context, name string) (context.Context, func()) {
@@ -252,7 +251,7 @@ func (a *Agent) Unsuited(ctx context.Context, name, volume string, by *pb.SavedB
 		Name: name, MemoryMiB: int64(memory), CPUModel: by.GetCpuModel(), MachineType: by.GetMachineType(), Volume: volume,
 		Networks: by.GetNetworks(),
 	}
-	return faults(migration.Check(needs, factsOfSave(by), factsOf(there))), nil
+	return message.Strings(faults(migration.Check(needs, factsOfSave(by), factsOf(there)))), nil
 }
 
 // factsOfSave describes the node that has saved a state, as it was then.

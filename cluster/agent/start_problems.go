@@ -6,6 +6,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 	"quorate/migration"
 	"quorate/resources/vm"
 )
@@ -30,5 +31,5 @@ func (a *Agent) StartProblems(ctx context.Context, p vm.Place, by *pb.SavedBy, n
 	if by != nil {
 		from = factsOfSave(by)
 	}
-	return append(problems, faults(migration.Check(needs, from, factsOf(there)))...), nil
+	return append(problems, message.Strings(faults(migration.Check(needs, from, factsOf(there))))...), nil
 }

@@ -2,10 +2,10 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 
+	"quorate/internal/catalog"
 	"quorate/internal/mutant"
 )
 
@@ -65,7 +65,7 @@ func (s *starts) wait(ctx context.Context, until func(context.Context, <-chan st
 	none := s.none
 	s.mu.Unlock()
 	if err := until(ctx, none); err != nil {
-		return fmt.Errorf("a VM is still being started: %w", err)
+		return catalog.VMStillStarting.Err(err)
 	}
 	return nil
 }

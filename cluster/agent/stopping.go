@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"go.uber.org/zap"
@@ -11,7 +10,9 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 	"quorate/internal/hold"
+	"quorate/internal/message"
 	"quorate/resources/vm"
 )
 
@@ -64,7 +65,7 @@ func (a *Agent) stop(ctx context.Context, act cluster.StopMachine) error {
 		return nil
 	}
 	hold.At(ctx, "stop", act.Group)
-	ending, detail := pb.Ending_ENDING_ASKED, "it was powered off"
+	ending, detail := pb.Ending_ENDING_ASKED, catalog.PoweredOff.With()
 	var err error
 	if act.Hard {
 		err = mc.Quit(ctx)
@@ -101,7 +102,7 @@ func (a *Agent) stopOrderOf(name string, settled time.Duration) (o stopOrder) {
 
 // shutDown asks a guest to shut down, and powers the VM off after the timeout. Meanwhile the timeout may be
 // changed, or a user may request an immediate power-off.
-func (a *Agent) shutDown(ctx context.Context, mc Machine) (ending pb.Ending, detail string, err error) {
+func (a *Agent) shutDown(ctx context.Context, mc Machine) (ending pb.Ending, detail message.Text, err error) {
 	settled, began := a.World.Machines.StopTime(ctx, mc.Name()), a.now()
 	var epoch uint64
 	a.DB.View(func(s *pb.State) { epoch = s.Nodes[a.ID.NodeID].GetEpoch() })
@@ -116,34 +117,34 @@ func (a *Agent) shutDown(ctx context.Context, mc Machine) (ending pb.Ending, det
 		previous = order
 		switch late := a.since(began) >= order.timeout; {
 		case order.hard:
-			return pb.Ending_ENDING_ASKED, "it was powered off", mc.Quit(ctx)
+			return pb.Ending_ENDING_ASKED, catalog.PoweredOff.With(), mc.Quit(ctx)
 		case order.cancelled && (late || first):
-			return 0, "", nil // the VM keeps running unless the guest shuts down
+			return 0, message.Text{}, nil // the VM keeps running unless the guest shuts down
 		case late:
-			return a.cutPower(ctx, mc, fmt.Sprintf("it was powered off, because its guest had not shut down after %v", order.timeout), nil)
+			return a.cutPower(ctx, mc, catalog.PoweredOffAfterTimeout.With(order.timeout), nil)
 		}
 		wait := order.timeout
 		if !order.cancelled {
 			switch err := asker.askIfDue(ctx); {
 			case errors.Is(err, errGuestDead):
-				return a.cutPower(ctx, mc, "it was powered off, because its guest could not continue", err)
+				return a.cutPower(ctx, mc, catalog.PoweredOffGuestStuck.With(), err)
 			case err != nil && first && !order.neverCut && ctx.Err() == nil: // a later request also fails if QEMU is just exiting
-				return a.cutPower(ctx, mc, "it was powered off, because QEMU did not respond", err)
+				return a.cutPower(ctx, mc, catalog.PoweredOffQEMUSilent.With(), err)
 			}
 			wait = asker.untilDue()
 		}
 		if a.awaitExit(ctx, mc, min(wait, order.timeout-a.since(began)), next) {
-			return a.classifyExit(ctx, epoch), "", mc.Kill(ctx) // Kill cleans up after the process
+			return a.classifyExit(ctx, epoch), message.Text{}, mc.Kill(ctx) // Kill cleans up after the process
 		}
 		if ctx.Err() != nil {
-			return 0, "", context.Cause(ctx)
+			return 0, message.Text{}, context.Cause(ctx)
 		}
 	}
 }
 
 // cutPower ends a shutdown that has failed.
-func (a *Agent) cutPower(ctx context.Context, mc Machine, detail string, cause error) (pb.Ending, string, error) {
-	a.Log.Warn("powering off a VM", zap.String("machine", mc.Name()), zap.String("why", detail), zap.Error(cause))
+func (a *Agent) cutPower(ctx context.Context, mc Machine, detail message.Text, cause error) (pb.Ending, message.Text, error) {
+	a.Log.Warn("powering off a VM", zap.String("machine", mc.Name()), zap.String("why", detail.String()), zap.Error(cause))
 	return pb.Ending_ENDING_LATE, detail, mc.Kill(ctx)
 }
 
@@ -170,7 +171,7 @@ func (a *Agent) awaitExit(ctx context.Context, mc Machine, limit time.Duration, 
 }
 
 // reportEnding reports how a VM stopped, before a poll can report it as merely off.
-func (a *Agent) reportEnding(ctx context.Context, name string, ending pb.Ending, detail string) error {
+func (a *Agent) reportEnding(ctx context.Context, name string, ending pb.Ending, detail message.Text) error {
 	var epoch uint64
 	a.DB.View(func(s *pb.State) { epoch = s.Groups[name].GetEpoch() })
 	cmd := a.groupReport(name, epoch, pb.GroupState_GROUP_STATE_OFFLINE, detail)

@@ -91,7 +91,7 @@ func TestShutdownTimeoutComesFromSettings(t *testing.T) {
 	stopsWithin(t, folder, "1s500ms")
 	mc, began := a.Machine("web"), time.Now()
 	ending, detail, err := a.shutDown(t.Context(), mc)
-	if err != nil || ending != pb.Ending_ENDING_LATE || !strings.Contains(detail, "after 1.5s") || !mc.Gone() {
+	if err != nil || ending != pb.Ending_ENDING_LATE || !strings.Contains(detail.String(), "after 1.5s") || !mc.Gone() {
 		t.Errorf("shutDown = %v, %q, %v; want ENDING_LATE after 1.5s and the process gone", ending, detail, err)
 	}
 	if took := time.Since(began); took < 1500*time.Millisecond || took > 40*time.Second {

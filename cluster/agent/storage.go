@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"sync"
 	"syscall"
@@ -14,7 +13,9 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 	"quorate/internal/hold"
+	"quorate/internal/message"
 	"quorate/internal/qemucaps"
 	"quorate/internal/qmp"
 	"quorate/resources/vm"
@@ -133,7 +134,7 @@ func (v *storageMoves) move(ctx context.Context, act cluster.MoveStorage) error 
 	if err == nil || ctx.Err() != nil {
 		return err // after a cancellation, the next clusterd finds the move in progress
 	}
-	_, err = v.a.Propose(ctx, cluster.StorageFailed(act.Group, act.Move, err.Error()))
+	_, err = v.a.Propose(ctx, cluster.CodedStorageFailed(act.Group, act.Move, message.OfError(err)))
 	return err
 }
 
@@ -145,7 +146,7 @@ func (v *storageMoves) whileWanted(ctx context.Context, act cluster.MoveStorage)
 			next := v.a.DB.Next()
 			v.a.DB.View(func(s *pb.State) {
 				if mv := s.Groups[act.Group].GetStorageMove(); mv.GetId() != act.Move || mv.Step != pb.StorageStep_STORAGE_STEP_COPYING {
-					cancel(fmt.Errorf("it was cancelled: %s", mv.GetReason()))
+					cancel(catalog.CancelledBecause.Err(mv.GetCodedReason().Text(mv.GetReason())))
 				}
 			})
 			_ = v.a.waitClosed(ctx, next)
@@ -189,9 +190,9 @@ func (v *storageMoves) copyAndSwitch(ctx, wanted context.Context, act cluster.Mo
 	switch {
 	case err == nil:
 	case mc.Gone():
-		return errors.New("the VM's process exited")
+		return catalog.VMProcessExited.Err()
 	case v.a.hasTasks() && (errors.Is(err, qmp.ErrClosed) || errors.Is(err, syscall.ECONNREFUSED)):
-		return errors.New("the VM's process exited") // the monitor closes just before Gone reports the exit
+		return catalog.VMProcessExited.Err() // the monitor closes just before Gone reports the exit
 	case v.a.hasTasks():
 		return causeOr(wanted, err) // the cleanup stops the mirror, after any concurrent backup has ended
 	default:
@@ -367,8 +368,7 @@ func (v *storageMoves) endMirror(ctx context.Context, mc Machine, move uint64, l
 	case !errors.Is(err, vm.ErrSplit):
 		return err
 	}
-	v.a.Moves.TellEvent(cluster.Error, "storage-move-split", mc.Name(),
-		fmt.Sprintf("%s was killed and will restart, because not all of its disks were moved: %v", mc.Name(), err))
+	v.a.Note(mc.Name(), catalog.StorageMoveSplit.With(mc.Name(), message.OfError(err)))
 	return mc.Kill(ctx)
 }
 
@@ -410,7 +410,7 @@ func (v *storageMoves) clean(ctx context.Context, act cluster.CleanStorage) erro
 		return err
 	}
 	hold.At(ctx, "storage-cleanup", act.Group)
-	err = fmt.Errorf("files of %s remain on %s, and are removed when this node can reach it", act.Group, act.Volume)
+	err = catalog.FilesRemainOnVolume.Err(act.Group, act.Volume)
 	if act.Reached {
 		err = v.remove(ctx, v.home(act.Volume, act.Folder), act.Move)
 	}
@@ -438,7 +438,7 @@ func (v *storageMoves) remove(ctx context.Context, folder string, move uint64) e
 	case <-done:
 		return err
 	default:
-		return fmt.Errorf("%s was not removed within %v", folder, removeTimeout)
+		return catalog.DirectoryNotRemoved.Err(folder, removeTimeout)
 	}
 }
 

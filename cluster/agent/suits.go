@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -22,6 +21,8 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/survey"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/migration"
 	"quorate/resources/vm"
 )
@@ -58,7 +59,7 @@ func (t *machineTypes) list(ctx context.Context, qemu string) ([]string, error) 
 	}
 	out, err := exec.CommandContext(ctx, qemu, "-machine", "help").Output()
 	if err != nil {
-		return nil, fmt.Errorf("query QEMU's machine types: %w", err)
+		return nil, catalog.MachineTypesUnknown.Err(err)
 	}
 	for sc := bufio.NewScanner(bytes.NewReader(out)); sc.Scan(); {
 		if f := strings.Fields(sc.Text()); len(f) > 1 && f[0] != "Supported" {
@@ -110,7 +111,7 @@ func (a *Agent) MigrationFacts(ctx context.Context, r *apipb.MigrationFactsReque
 	f.Files = map[string]int64{}
 	for _, path := range r.Files {
 		if f.Files[path], err = Awaited(ctx, func() (int64, error) { return sizeOf(path) }); err != nil {
-			return nil, fmt.Errorf("check for the file %s: %w", path, err)
+			return nil, catalog.FileCheckFailed.Err(path, err)
 		}
 	}
 	err = survey.MigrationFacts(ctx, a.Host.Program(), f)
@@ -123,7 +124,7 @@ func explainSilence(node string, err error) error {
 	if connect.CodeOf(err) != connect.CodeDeadlineExceeded {
 		return err
 	}
-	return connect.NewError(connect.CodeDeadlineExceeded, fmt.Errorf("%s did not respond in time: see `clusterctl status`", node))
+	return connect.NewError(connect.CodeDeadlineExceeded, catalog.NodeResponseLate.Err(node))
 }
 
 // sizeOf returns the size of a file in bytes, or -1 if it does not exist.
@@ -154,7 +155,7 @@ func Awaited[T any](ctx context.Context, do func() (T, error)) (T, error) {
 		return a.value, a.err
 	case <-ctx.Done():
 		var none T
-		return none, fmt.Errorf("the file system does not respond: %w", ctx.Err())
+		return none, catalog.FileSystemSilent.Err(ctx.Err())
 	}
 }
 
@@ -203,8 +204,9 @@ func (a *Agent) Suits(ctx context.Context, s vm.Settings, volume string, to uint
 		return nil, fault
 	}
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
+		text := catalog.TargetVersionTooOld.With()
 		return []migration.Finding{
-			{Severity: migration.Warning, What: "qemu", Text: "the version of the target is too old to report its properties: upgrade it"},
+			{Severity: migration.Warning, What: "qemu", Text: text.String(), CodedText: text},
 		}, nil
 	}
 	if err != nil {
@@ -215,10 +217,10 @@ func (a *Agent) Suits(ctx context.Context, s vm.Settings, volume string, to uint
 }
 
 // faults returns the texts of the findings that prevent a migration.
-func faults(found []migration.Finding) (out []string) {
+func faults(found []migration.Finding) (out []message.Text) {
 	for _, f := range found {
 		if f.Severity == migration.Fault {
-			out = append(out, f.Text)
+			out = append(out, f.CodedText.Or(f.Text))
 		}
 	}
 	return out

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,7 +10,9 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/durable"
+	"quorate/internal/message"
 	"quorate/internal/trash"
 )
 
@@ -47,7 +48,7 @@ func (a *Agent) PrepareTrash(volume string) error {
 		return nil
 	}
 	if err := a.Bin(volume).Prepare(); err != nil && !durable.IsFull(err) {
-		return fmt.Errorf("the trash of %s cannot be used, so nothing was changed: %w", volume, err)
+		return catalog.TrashUnusable.Err(volume, err)
 	}
 	return nil
 }
@@ -64,7 +65,7 @@ func (a *Agent) Discard(volume string, e trash.Entry, fill func(content string) 
 		id, err = a.Bin(volume).Put(e, fill)
 	}
 	if id == "" && durable.IsFull(err) {
-		a.noteTrash(cluster.Warning, "trash-evicted", volume, "%s is full, so %s is deleted permanently instead of going to the trash", volume, e)
+		a.noteTrash(volume, catalog.TrashEvictedVolumeFull.With(volume, e))
 		return "", nil
 	}
 	return id, err
@@ -83,10 +84,9 @@ func (a *Agent) KeptInTrash(volume, id string) string {
 }
 
 // noteTrash records an event without waiting: space must also be freed while there is no quorum.
-func (a *Agent) noteTrash(level, kind, volume, format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	a.Log.Info(text)
-	a.spawn(func() { a.Moves.TellEvent(level, kind, volume, text) })
+func (a *Agent) noteTrash(volume string, event message.Text) {
+	a.Log.Info(event.String())
+	a.spawn(func() { a.Note(volume, event) })
 }
 
 // cleanTrash deletes the entries of a volume's trash that have expired or whose space is needed. It returns
@@ -128,10 +128,9 @@ func (a *Agent) deleteDue(volume string, entries []trash.Entry) (stay []trash.En
 		case err != nil:
 			fault = errors.Join(fault, err)
 		case i < expired:
-			a.noteTrash(cluster.Info, "trash-expired", volume, "%s has expired in the trash of %s, and is deleted permanently (%s)", e, volume, e.ID)
+			a.noteTrash(volume, catalog.TrashExpired.With(e, volume, e.ID))
 		default:
-			a.noteTrash(cluster.Warning, "trash-evicted", volume,
-				"%s is low on space, so %s is deleted permanently from its trash (%s, %d MiB)", volume, e, e.ID, e.Bytes>>20)
+			a.noteTrash(volume, catalog.TrashEvicted.With(volume, e, e.ID, e.Bytes>>20))
 		}
 	}
 	return entries[expired+evicted:], fault

@@ -17,7 +17,10 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/child"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // commandPoll is the interval for checking whether an update's command has exited. commandGrace is how long a
@@ -51,30 +54,31 @@ func (a *Agent) runUpdate(ctx context.Context, act cluster.RunUpdate) error {
 		}
 		act.BootID = boot
 		if err := a.World.Commands.Start(act.ID, act.Run, act.Command); err != nil {
-			return a.reportCommandResult(ctx, act, 0, fmt.Sprintf("the command was not started: %v", err))
+			return a.reportCommandResult(ctx, act, 0, catalog.UpdateCommandNotStarted.With(message.OfError(err)))
 		}
 	}
 	if err := a.World.Commands.Wait(ctx, act.ID, act.Run, act.Limit); errors.Is(err, ErrTooLong) {
-		return a.reportCommandResult(ctx, act, 0, fmt.Sprintf("the command took longer than %v, and was killed", act.Limit))
+		return a.reportCommandResult(ctx, act, 0, catalog.UpdateCommandKilled.With(act.Limit))
 	} else if err != nil {
 		return err
 	}
 	exit, err := a.World.Commands.Exit(act.ID, act.Run)
 	switch {
 	case err == nil:
-		return a.reportCommandResult(ctx, act, exit, "")
+		return a.reportCommandResult(ctx, act, exit, message.Text{})
 	case act.BootID != boot && act.Restarts:
-		return a.reportCommandResult(ctx, act, 0, "")
+		return a.reportCommandResult(ctx, act, 0, message.Text{})
 	case act.BootID != boot:
-		return a.reportCommandResult(ctx, act, 0, "the node restarted before the command finished (use --restarts if that is expected)")
+		return a.reportCommandResult(ctx, act, 0, catalog.UpdateNodeRestarted.With())
 	}
-	return a.reportCommandResult(ctx, act, 0, fmt.Sprintf("the command's exit status is unknown: %v", err))
+	return a.reportCommandResult(ctx, act, 0, catalog.UpdateStatusUnknown.With(message.OfError(err)))
 }
 
 // reportCommandResult commits the result of an update's command.
-func (a *Agent) reportCommandResult(ctx context.Context, act cluster.RunUpdate, exit int32, fault string) error {
+func (a *Agent) reportCommandResult(ctx context.Context, act cluster.RunUpdate, exit int32, fault message.Text) error {
 	ran := &pb.UpdateRan{
-		Id: act.ID, Node: a.ID.NodeID, Run: act.Run, Exit: exit, Output: a.World.Commands.Output(act.ID, act.Run), Fault: fault,
+		Id: act.ID, Node: a.ID.NodeID, Run: act.Run, Exit: exit, Output: a.World.Commands.Output(act.ID, act.Run), Fault: fault.String(),
+		CodedFault: messagepb.Of(fault),
 	}
 	_, err := a.Propose(ctx, &pb.Command{Kind: &pb.Command_UpdateRan{UpdateRan: ran}})
 	return err
@@ -149,7 +153,7 @@ func startCommand(dir, command string) error {
 }
 
 // ErrTooLong means that an update's command was killed because it exceeded its time limit.
-var ErrTooLong = errors.New("the command timed out")
+var ErrTooLong = catalog.UpdateCommandTimedOut.Err()
 
 // waitCommand waits until a command exits, and kills it if it runs longer than limit.
 func waitCommand(ctx context.Context, dir string, limit time.Duration) error {

@@ -10,6 +10,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/netbridge"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
@@ -108,8 +109,7 @@ func NotDirect(volume, state string) error {
 	if state == "direct" {
 		return nil
 	}
-	return rpcerr.Refusedf("%s is %s on this node now: see `clusterctl csv list`, and run this command on another node",
-		volume, cmp.Or(state, "not mounted"))
+	return rpcerr.Refused(catalog.VolumeUnusableHere.Err(volume, cmp.Or(catalog.Term.With(state), catalog.NotMounted.With())))
 }
 
 // CardsOf returns the networks and emulated hardware that a VM with these settings needs on its node.

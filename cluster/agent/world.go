@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"time"
@@ -11,6 +10,8 @@ import (
 	"quorate/cluster/agent/internal/meter"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/trash"
 	migrator "quorate/migration/agent"
 	"quorate/migration/migrationpb"
@@ -117,7 +118,7 @@ func (m machines) StartIncoming(ctx context.Context, s vm.Settings, folder strin
 func (m machines) Restore(ctx context.Context, folder, path string, want vm.StateInfo) (Machine, error) {
 	if then, err := vm.StateSettings(path); err == nil { // otherwise Restore reports the problem with the file
 		if err := m.a.ClaimIdentity(ctx, filepath.Base(folder), then); err != nil {
-			return nil, fmt.Errorf("%w: %w", vm.ErrState, err)
+			return nil, catalog.WithCause.Err(vm.ErrState, err)
 		}
 		if err := m.a.ClaimVolumes(ctx, filepath.Base(folder), then); err != nil {
 			return nil, err
@@ -155,7 +156,7 @@ func (m machines) Unsuited(ctx context.Context, name, volume string, by *pb.Save
 // Misfits implements Machines.
 func (m machines) Misfits(ctx context.Context, s vm.Settings, volume string, node uint64) ([]string, error) {
 	found, err := m.a.Suits(ctx, s, volume, node)
-	return faults(found), err
+	return message.Strings(faults(found)), err
 }
 
 // Room implements Machines.

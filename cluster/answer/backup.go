@@ -2,16 +2,17 @@ package answer
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/protection/schedule"
 )
 
@@ -88,34 +89,36 @@ func backupProblems(all []*apipb.BackupStanding, add problemAdder) {
 	for _, b := range all {
 		switch {
 		case b.Unscheduled != "":
-			add(Weak, "backup", b.Machine, cluster.UnscheduledText(b.Machine, b.Unscheduled),
-				"Data that the VM writes there cannot be restored from a backup.",
-				"Add a schedule in "+b.Unscheduled+", or exclude the VM from the other cluster's schedule: clusterctl backup schedule")
+			add(b.Machine, catalog.BackupUnscheduledAtSite.With(cluster.CodedUnscheduledText(b.Machine, b.Unscheduled), b.Unscheduled))
 		case b.Overdue != "":
 			late = append(late, b)
 		default:
 			failed = append(failed, b)
 		}
 	}
-	tell := func(some []*apipb.BackupStanding, text string) {
-		if len(some) == 0 {
-			return
-		}
-		var names []string
-		for _, b := range some[:min(len(some), named)] {
-			names = append(names, b.Machine)
-		}
-		who, subject := strings.Join(names, ", "), ""
-		if len(some) > named {
-			who += fmt.Sprintf(" and %d more", len(some)-named)
-		} else if len(some) == 1 {
-			subject = who
-		}
-		add(Weak, "backup", subject, fmt.Sprintf(text, who)+reason(some[0].Failed),
-			"Data written since the last restore point cannot be restored.", "See clusterctl backup status, and run: clusterctl backup run NAME")
+	if len(late) > 0 {
+		names := machinesOf(late)
+		add(onlyOne(names), catalog.BackupOverdue.With(someVMs(names, named), reason(message.Plain(late[0].Failed))))
 	}
-	tell(late, "there is no recent backup of %s")
-	tell(failed, "the last backup of %s has failed")
+	if len(failed) > 0 {
+		names := machinesOf(failed)
+		add(onlyOne(names), catalog.LastBackupFailed.With(someVMs(names, named), reason(message.Plain(failed[0].Failed))))
+	}
+}
+
+func machinesOf(all []*apipb.BackupStanding) (names []string) {
+	for _, b := range all {
+		names = append(names, b.Machine)
+	}
+	return names
+}
+
+// onlyOne returns the subject of a problem of these VMs: none if there are several.
+func onlyOne(names []string) string {
+	if len(names) == 1 {
+		return names[0]
+	}
+	return ""
 }
 
 var outcomes = map[pb.BackupOutcome]string{
@@ -125,27 +128,28 @@ var outcomes = map[pb.BackupOutcome]string{
 
 // BackupJobs returns all backup jobs in the database, ordered by ID and without their progress.
 func BackupJobs(s *pb.State, now time.Time) (out []*apipb.BackupJobInfo) {
-	add := func(j *pb.BackupJob, machine, state, reason string) {
+	add := func(j *pb.BackupJob, machine, state string, reason message.Text) {
 		out = append(out, &apipb.BackupJobInfo{
-			Id: j.Id, Machine: machine, Target: j.Target, Schedule: j.Schedule, State: state, Reason: reason, Node: cluster.NodeName(s, j.Node),
+			Id: j.Id, Machine: machine, Target: j.Target, Schedule: j.Schedule, State: state, Reason: reason.String(),
+			CodedReason: messagepb.Of(reason), Node: cluster.NodeName(s, j.Node),
 			Attempts: j.Attempts,
 			QueuedMs: j.QueuedMs, BegunMs: j.BegunMs, EndedMs: j.EndedMs, Point: j.Point.GetId(), Stored: j.Point.GetStored(),
 			Full: j.Point.GetFull(),
 		})
 	}
 	for _, j := range s.EndedBackups {
-		add(j, j.Machine, outcomes[j.Outcome], cmp.Or(j.Reason, j.Point.GetNote()))
+		add(j, j.Machine, outcomes[j.Outcome], cmp.Or(j.CodedReason.Text(j.Reason), message.Plain(j.Point.GetNote())))
 	}
 	for _, g := range s.Groups {
 		for _, j := range g.Backups.GetJobs() {
 			switch a := g.Backups.Attempt; {
 			case cluster.IsReplicaTarget(j.Target): // replication jobs are listed with their replica
 			case a.GetJob() == j.Id && a.Interrupted == "":
-				add(j, g.Name, "running", "")
+				add(j, g.Name, "running", message.Text{})
 			case cluster.BackupDelayed(j, now.UnixMilli()):
-				add(j, g.Name, "waiting", "retrying: "+j.Reason)
+				add(j, g.Name, "waiting", catalog.Retrying.With(j.CodedReason.Text(j.Reason)))
 			default:
-				add(j, g.Name, "waiting", cmp.Or(backupWaits(s, g, j), a.GetInterrupted(), "waiting for its turn"))
+				add(j, g.Name, "waiting", cmp.Or(backupWaits(s, g, j), a.GetCodedInterrupted().Text(a.GetInterrupted()), catalog.WaitingForTurn.With()))
 			}
 		}
 	}
@@ -155,10 +159,10 @@ func BackupJobs(s *pb.State, now time.Time) (out []*apipb.BackupJobInfo) {
 
 // backupWaits returns why a job cannot start. A blocking operation is named with its progress and the command
 // that cancels it.
-func backupWaits(s *pb.State, g *pb.Group, j *pb.BackupJob) string {
+func backupWaits(s *pb.State, g *pb.Group, j *pb.BackupJob) message.Text {
 	if g.Backups.Attempt.GetJob() == j.Id {
-		return cluster.BackupWaits(s, g)
+		return cluster.CodedBackupWaits(s, g)
 	}
-	return cmp.Or(cluster.WaitsFor(s, g.Name, pb.Operation_OPERATION_BACKUP, 0), cluster.BackupWaits(s, g),
-		cluster.BackupWaitsForPeer(s, g, j))
+	return cmp.Or(cluster.CodedWaitsFor(s, g.Name, pb.Operation_OPERATION_BACKUP, 0), cluster.CodedBackupWaits(s, g),
+		cluster.CodedBackupWaitsForPeer(s, g, j))
 }

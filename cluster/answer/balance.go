@@ -6,6 +6,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message/messagepb"
 )
 
 // Balance describes the load-balancing settings and the load of each node.
@@ -30,5 +31,9 @@ func Balance(s *pb.State, load map[uint64]cluster.NodeLoad, now time.Time) *apip
 
 // Move describes a migration proposed by the balancer.
 func Move(s *pb.State, mv cluster.BalanceMove) *apipb.BalanceMove {
-	return &apipb.BalanceMove{Group: mv.Group, From: cluster.NodeName(s, mv.From), To: cluster.NodeName(s, mv.To), Why: mv.Why, Rule: mv.Rule}
+	why := mv.CodedWhy.Or(mv.Why)
+	return &apipb.BalanceMove{
+		Group: mv.Group, From: cluster.NodeName(s, mv.From), To: cluster.NodeName(s, mv.To), Why: why.String(),
+		CodedWhy: messagepb.Of(why), Rule: mv.Rule,
+	}
 }

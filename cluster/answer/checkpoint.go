@@ -6,7 +6,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
 )
 
 // usableFrom returns the checkpoint with the given ID or, if it is deleted or incomplete, its nearest usable
@@ -48,7 +48,8 @@ func Checkpoints(g *pb.Group, layers, states map[uint64]int64) *apipb.Checkpoint
 // addCheckpointInfo adds the number of a VM's checkpoints and any warnings about them to out.
 func addCheckpointInfo(g *pb.Group, out *apipb.GroupInfo) {
 	usable := cluster.UsableCheckpoints(g.Checkpoints)
-	out.Checkpoints, out.CheckpointBytes, out.MergeFault = uint32(len(usable)), g.Checkpoints.GetLarge(), g.Checkpoints.GetFault()
+	out.Checkpoints, out.CheckpointBytes, out.MergeFault, out.CodedMergeFault = uint32(len(usable)), g.Checkpoints.GetLarge(),
+		g.Checkpoints.GetFault(), g.Checkpoints.GetCodedFault()
 	if i := slices.IndexFunc(usable, func(c *pb.Checkpoint) bool { return c.Warned }); i >= 0 {
 		out.OldCheckpoint = usable[i].Name
 	}
@@ -56,16 +57,12 @@ func addCheckpointInfo(g *pb.Group, out *apipb.GroupInfo) {
 
 func checkpointProblem(g *apipb.GroupInfo, add problemAdder) {
 	const means = "Checkpoints take space on the VM's volume and slow its disks down."
-	see := "clusterctl checkpoint list " + shell.Quote(g.Name)
 	switch {
 	case g.MergeFault != "":
-		add(Weak, "checkpoint", g.Name, "deleted checkpoints of "+g.Name+" cannot be merged: "+g.MergeFault, means,
-			"Fix the cause. The merge is retried every minute: "+see)
+		add(g.Name, catalog.CheckpointMergeStuck.With(g.Name, g.CodedMergeFault.Text(g.MergeFault)))
 	case g.CheckpointBytes > 0:
-		add(Weak, "checkpoint", g.Name, "the checkpoints of "+g.Name+" take more than half the size of its disks", means,
-			"Delete those that you do not need: "+see)
+		add(g.Name, catalog.CheckpointsTooLarge.With(g.Name))
 	case g.OldCheckpoint != "":
-		add(Weak, "checkpoint", g.Name, "the checkpoint "+g.OldCheckpoint+" of "+g.Name+" is more than a week old",
-			"Checkpoints take space on the VM's volume and slow its disks down.", "Delete it if you do not need it: "+see)
+		add(g.Name, catalog.CheckpointTooOld.With(g.OldCheckpoint, g.Name))
 	}
 }

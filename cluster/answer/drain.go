@@ -6,6 +6,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message/messagepb"
 )
 
 // DrainForces maps the values of --force to the action for groups that cannot be moved.
@@ -25,9 +26,9 @@ func Disarm(s *pb.State) *apipb.DisarmInfo {
 // Drain adds a node's drain, the groups returning to it, and its quarantine to out.
 func Drain(s *pb.State, n *pb.Node, out *apipb.NodeInfo) {
 	out.Held = withoutDuration(n.Held)
-	until, why := cluster.Quarantine(n)
+	until, why := cluster.CodedQuarantine(n)
 	if out.QuarantinedUntilMs = until; until != 0 && out.State == "up" && n.Drain == nil {
-		out.State, out.Reason = "quarantined", why
+		out.State, out.Reason, out.CodedReason = "quarantined", why.String(), messagepb.Of(why)
 	}
 	out.Returning = slices.Concat(n.Returning.GetGroups(), n.Returning.GetVolumes())
 	d := n.Drain
@@ -35,7 +36,7 @@ func Drain(s *pb.State, n *pb.Node, out *apipb.NodeInfo) {
 		return
 	}
 	info := &apipb.DrainInfo{
-		State: "draining", SinceMs: d.SinceMs, Why: d.Why, Force: "wait", Shutdown: d.Shutdown, Waits: d.Waits,
+		State: "draining", SinceMs: d.SinceMs, Why: d.Why, Force: "wait", Shutdown: d.Shutdown, Waits: d.Waits, CodedWaits: d.CodedWaits,
 		Away: slices.Concat(d.Away, d.AwayVolumes), Held: d.Held,
 	}
 	for word, force := range DrainForces {
@@ -50,6 +51,6 @@ func Drain(s *pb.State, n *pb.Node, out *apipb.NodeInfo) {
 	}
 	out.Drain = info
 	if out.State == "up" {
-		out.State, out.Reason = info.State, d.Waits
+		out.State, out.Reason, out.CodedReason = info.State, d.Waits, d.CodedWaits
 	}
 }

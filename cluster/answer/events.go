@@ -9,6 +9,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/notify"
+	"quorate/internal/message"
 )
 
 // EventFilter selects the events that match a request.
@@ -21,8 +22,9 @@ type EventFilter struct {
 // subject is a group, node or volume by which events are filtered.
 type subject struct {
 	what, name, list string
+	kind             message.Type
 	exists           bool           // the subject exists in the cluster
-	named            *regexp.Regexp // matches texts that mention the subject
+	named            *regexp.Regexp // matches texts without a code that mention the subject
 	// former lists the VM's previous names, latest first.
 	former []formerName
 	// since is the ID of the first event in which the name refers to this VM and not to an earlier VM with
@@ -36,11 +38,22 @@ type formerName struct {
 	after, until uint64
 }
 
+// renamedFrom returns the name that the subject of an event had before it, if the event is a rename.
+func renamedFrom(e *pb.Event) (old string, renamed bool) {
+	if e.Kind != "group-renamed" {
+		return "", false
+	}
+	if e.CodedText == nil { // stored in an older format, with this sentence
+		return strings.CutSuffix(e.Text, " is now named "+e.Subject)
+	}
+	return e.CodedText.Text(e.Text).Message().Value("old").Text, true
+}
+
 // formerNames traces the renames of a VM back through the events.
 func formerNames(events []*pb.Event, name string) (out []formerName) {
 	for _, e := range slices.Backward(events) {
-		old, renamed := strings.CutSuffix(e.Text, " is now named "+name)
-		if renamed = renamed && e.Kind == "group-renamed"; e.Subject != name || !renamed && e.Kind != "group-added" {
+		old, renamed := renamedFrom(e)
+		if e.Subject != name || !renamed && e.Kind != "group-added" {
 			continue
 		}
 		if len(out) > 0 {
@@ -62,8 +75,8 @@ func namedSince(s *pb.State, name string) uint64 {
 	}
 	var added *pb.Event
 	for _, e := range slices.Backward(s.Events) {
-		switch {
-		case e.Kind == "group-renamed" && added != nil && e.Text == name+" is now named "+e.Subject:
+		switch old, renamed := renamedFrom(e); {
+		case renamed && added != nil && old == name:
 			return added.Id
 		case e.Subject != name:
 		case e.Kind == "group-renamed":
@@ -89,9 +102,9 @@ func NewEventFilter(s *pb.State, r *apipb.EventsRequest) (*EventFilter, error) {
 	}
 	former, since := formerNames(s.Events, r.Group), namedSince(s, r.Group)
 	for _, of := range []subject{
-		{"VM or group", r.Group, "`clusterctl group list`", s.Groups[r.Group] != nil, nil, former, since},
-		{"node", r.Node, "`clusterctl node list`", node, nil, nil, 0},
-		{"volume", r.Volume, "`clusterctl csv list`", s.Volumes[r.Volume] != nil, nil, nil, 0},
+		{"VM or group", r.Group, "`clusterctl group list`", message.TypeVM, s.Groups[r.Group] != nil, nil, former, since},
+		{"node", r.Node, "`clusterctl node list`", message.TypeNode, node, nil, nil, 0},
+		{"volume", r.Volume, "`clusterctl csv list`", message.TypeVolume, s.Volumes[r.Volume] != nil, nil, nil, 0},
 	} {
 		if of.name == "" {
 			continue
@@ -119,7 +132,9 @@ func (f *EventFilter) After(s *pb.State, id uint64) (out []*apipb.Event) {
 	for _, e := range notify.After(s.Events, id) {
 		if e.AtMs >= f.since && slices.Index(notify.Levels, e.Level) >= f.level &&
 			!slices.ContainsFunc(f.about, func(of subject) bool { return !of.matches(e) }) {
-			out = append(out, &apipb.Event{Id: e.Id, AtMs: e.AtMs, Level: e.Level, Kind: e.Kind, Subject: e.Subject, Text: e.Text, By: e.By})
+			out = append(out, &apipb.Event{
+				Id: e.Id, AtMs: e.AtMs, Level: e.Level, Kind: e.Kind, Subject: e.Subject, Text: e.Text, CodedText: e.CodedText, By: e.By,
+			})
 		}
 	}
 	return out
@@ -128,6 +143,18 @@ func (f *EventFilter) After(s *pb.State, id uint64) (out []*apipb.Event) {
 // matches reports whether an event is about the subject or mentions it. A VM's migration, for example, also
 // matches both nodes.
 func (of subject) matches(e *pb.Event) bool {
-	return e.Id >= of.since && (e.Subject == of.name || of.named.MatchString(e.Text)) ||
+	return e.Id >= of.since && (e.Subject == of.name || of.isMentioned(e)) ||
 		slices.ContainsFunc(of.former, func(f formerName) bool { return e.Subject == f.name && f.after < e.Id && e.Id < f.until })
+}
+
+// isMentioned looks for the name in an event's values of the subject's type, and in its parts that have no code.
+func (of subject) isMentioned(e *pb.Event) (found bool) {
+	e.CodedText.Text(e.Text).Message().Walk(func(m message.Message) {
+		for _, v := range m.Values {
+			for _, text := range v.Texts() {
+				found = found || v.Type == of.kind && text == of.name || v.Type == message.TypeText && of.named.MatchString(text)
+			}
+		}
+	})
+	return found
 }

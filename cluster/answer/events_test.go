@@ -7,6 +7,9 @@ import (
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 func TestEventFilter(t *testing.T) {
@@ -55,5 +58,43 @@ func TestEventFilter(t *testing.T) {
 	f, err := NewEventFilter(s, &apipb.EventsRequest{Group: "s(l"})
 	if err != nil || !strings.Contains(f.Unknown(s), `no VM or group "s(l"`) {
 		t.Errorf("Unknown = %q, %v, want a message about the unknown group", f.Unknown(s), err)
+	}
+}
+
+// TestHistoryFollowsCodesAndNotSentences has a VM that is renamed twice, and another VM that gets its first name.
+func TestHistoryFollowsCodesAndNotSentences(t *testing.T) {
+	for _, scrambled := range []bool{false, true} {
+		s := &pb.State{Groups: map[string]*pb.Group{"web": {Name: "web"}, "is": {Name: "is"}}}
+		for i, e := range []struct {
+			subject string
+			text    message.Text
+		}{
+			{"web", catalog.GroupAdded.With("web", "s1")},
+			{"www", catalog.GroupRenamed.With("web", "www")},
+			{"web", catalog.GroupAdded.With("web", "s1")},
+			{"is", catalog.GroupRenamed.With("www", "is")},
+			{"web", catalog.GroupSaving.With("web")},
+			{"pair", catalog.RuleSet.With("pair", catalog.MustRunApart.With(message.ListOf([]string{"is", "db"}, ", ")))},
+		} {
+			event := &pb.Event{Id: uint64(i + 1), Level: "info", Kind: catalog.Lookup(e.text.Code()).Kind, Subject: e.subject}
+			event.Text, event.CodedText = messagepb.Split(e.text)
+			if scrambled {
+				event.Text = "web is now named is"
+			}
+			s.Events = append(s.Events, event)
+		}
+		for name, want := range map[string][]uint64{"is": {1, 2, 4, 6}, "web": {3, 5}} {
+			f, err := NewEventFilter(s, &apipb.EventsRequest{Group: name})
+			if err != nil {
+				t.Fatal(err)
+			}
+			var got []uint64
+			for _, e := range f.After(s, 0) {
+				got = append(got, e.Id)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("with scrambled sentences %v, the history of %q is %v, want %v", scrambled, name, got, want)
+			}
+		}
 	}
 }

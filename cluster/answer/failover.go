@@ -4,6 +4,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message/messagepb"
 )
 
 // Failover describes a failover record with its parts. named is the profile to use if the database specifies
@@ -13,14 +14,15 @@ func Failover(s *pb.State, r *pb.FailoverRecord, named cluster.Profile) *apipb.F
 		named = p
 	}
 	out := &apipb.FailoverInfo{
-		Id: r.Id, Node: r.Name, Reason: r.Reason, Profile: cluster.FailoverProfile(r, named).Name,
+		Id: r.Id, Node: r.Name, Reason: r.Reason, CodedReason: r.CodedReason, Profile: cluster.FailoverProfile(r, named).Name,
 		FoundMs: r.Found.GetAtMs(), FencedMs: r.Fenced.GetAtMs(), Count: r.Count,
 	}
 	if r.SilentMs > 0 {
 		out.HeardMs = r.Found.GetAtMs() - r.SilentMs
 	}
 	for _, p := range r.Proofs {
-		out.Proofs = append(out.Proofs, &apipb.FailoverProofInfo{AtMs: p.At.GetAtMs(), Text: cluster.DescribeProof(p.Kind, p.Disk)})
+		text := cluster.CodedDescribeProof(p.Kind, p.Disk)
+		out.Proofs = append(out.Proofs, &apipb.FailoverProofInfo{AtMs: p.At.GetAtMs(), Text: text.String(), CodedText: messagepb.Of(text)})
 	}
 	for _, g := range r.Groups {
 		out.Groups = append(out.Groups, &apipb.FailoverGroupInfo{

@@ -1,11 +1,11 @@
 package answer
 
 import (
-	"strings"
-
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // Network describes a cluster network and which nodes can reach each other over it.
@@ -25,8 +25,9 @@ func Network(s *pb.State, n *pb.Network) *apipb.NetworkInfo {
 			}
 		}
 	}
-	if lost := cluster.LostPaths(s, n.Subnet); len(lost) > 0 {
-		out.State, out.Detail = "partitioned", strings.Join(lost, "; ")
+	if lost := cluster.CodedLostPaths(s, n.Subnet); len(lost) > 0 {
+		detail := message.Join(lost, "; ")
+		out.State, out.Detail, out.CodedDetail = "partitioned", detail.String(), messagepb.Of(detail)
 	}
 	return out
 }

@@ -6,6 +6,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message/messagepb"
 )
 
 // Placement describes the committed capacity of each node, and the node failures that could not be absorbed.
@@ -40,7 +41,8 @@ func Placement(s *pb.State) *apipb.PlacementInfo {
 // Shortages describes the groups that would not fit on the remaining nodes after node failures.
 func Shortages(s *pb.State, all []*pb.Shortage) (out []*apipb.ShortageInfo) {
 	for _, x := range all {
-		info := &apipb.ShortageInfo{Groups: x.Groups, Count: x.Count, MemoryMib: x.MemoryMib, Text: cluster.DescribeShortage(s, x)}
+		text := cluster.CodedDescribeShortage(s, x)
+		info := &apipb.ShortageInfo{Groups: x.Groups, Count: x.Count, MemoryMib: x.MemoryMib, Text: text.String(), CodedText: messagepb.Of(text)}
 		for _, id := range x.Lost {
 			info.Lost = append(info.Lost, cluster.NodeName(s, id))
 		}

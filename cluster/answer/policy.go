@@ -6,11 +6,16 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message/messagepb"
 )
 
 // Rule describes an affinity rule.
 func Rule(s *pb.State, a *pb.Affinity) *apipb.RuleInfo {
-	out := &apipb.RuleInfo{Name: a.Name, Kind: "apart", Strict: a.Hard, Groups: a.Groups, Broken: cluster.Broken(s, a)}
+	broken := cluster.CodedBroken(s, a)
+	out := &apipb.RuleInfo{
+		Name: a.Name, Kind: "apart", Strict: a.Hard, Groups: a.Groups, Broken: broken.String(),
+		CodedBroken: messagepb.Of(broken),
+	}
 	if a.Kind == pb.AffinityKind_AFFINITY_KIND_TOGETHER {
 		out.Kind = "together"
 	}

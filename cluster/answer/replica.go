@@ -2,7 +2,6 @@ package answer
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -10,13 +9,15 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 )
 
 // Peer describes a cluster at another site.
 func Peer(s *pb.State, p *pb.Peer) *apipb.PeerInfo {
 	out := &apipb.PeerInfo{
-		Name: p.Name, Addresses: p.Addresses, Volume: p.Volume, Bandwidth: p.Bandwidth, Silent: p.Silent, SilentMs: p.SilentMs,
+		Name: p.Name, Addresses: p.Addresses, Volume: p.Volume, Bandwidth: p.Bandwidth, Silent: p.Silent, CodedSilent: p.CodedSilent,
+		SilentMs: p.SilentMs,
 	}
 	for _, r := range s.Replicas {
 		switch {
@@ -42,20 +43,24 @@ func Peers(s *pb.State) (out []*apipb.PeerInfo) {
 // Replica describes a replicated VM.
 func Replica(s *pb.State, r *pb.Replica, now time.Time) *apipb.ReplicaInfo {
 	lag, limit := cluster.ReplicaLag(r, now.UnixMilli())
+	detail := cmp.Or(r.CodedFault.Text(r.Fault), s.Peers[r.Peer].GetCodedSilent().Text(s.Peers[r.Peer].GetSilent()))
 	out := &apipb.ReplicaInfo{
 		Machine: r.Machine, Peer: r.Peer, Role: "standby", State: "current", EveryMs: r.EveryMs, KeepMs: r.KeepMs, LagMs: lag.Milliseconds(),
-		Point: r.Point.GetId(), PointMs: r.Point.GetAtMs(), PointBytes: r.Point.GetStored(), Detail: cmp.Or(r.Fault, s.Peers[r.Peer].GetSilent()),
+		Point: r.Point.GetId(), PointMs: r.Point.GetAtMs(), PointBytes: r.Point.GetStored(), Detail: detail.String(),
+		CodedDetail: messagepb.Of(detail),
 	}
 	if cluster.Sends(r) {
 		out.Role = "primary"
 	}
 	switch {
 	case r.Conflict:
-		out.State, out.Detail = "conflict", "it was failed over in both clusters"
+		detail := catalog.FailedOverTwice.With()
+		out.State, out.Detail, out.CodedDetail = "conflict", detail.String(), messagepb.Of(detail)
 	case r.Role == pb.ReplicaRole_REPLICA_ROLE_LEAVING:
 		out.State = "leaving"
 	case r.Abandoned:
-		out.State, out.Detail = "ended", r.Peer+" no longer replicates it"
+		detail := catalog.PeerStoppedReplicating.With(r.Peer)
+		out.State, out.Detail, out.CodedDetail = "ended", detail.String(), messagepb.Of(detail)
 	case lag > limit:
 		out.State = "late"
 	case r.Point == nil:
@@ -77,29 +82,20 @@ func Replicas(s *pb.State, now time.Time) (out []*apipb.ReplicaInfo) {
 func replicaProblems(s *apipb.StatusResponse, add problemAdder) {
 	for _, p := range s.Peers {
 		if p.Unconfirmed {
-			add(Critical, "peer", p.Name,
-				"this cluster was down, and "+p.Name+" has not confirmed whether it has taken over any VMs"+reason(p.Silent),
-				"VMs that are replicated to this peer do not start.", "Repair the link. If you know that the peer runs none of them: "+
-					"clusterctl replica peer confirm "+shell.Quote(p.Name))
+			add(p.Name, catalog.PeerUnconfirmed.With(p.Name, reason(p.CodedSilent.Text(p.Silent))))
 		} else if p.Silent != "" {
-			add(Weak, "peer", p.Name, "the peer "+p.Name+" cannot be reached"+reason(p.Silent), "Replicas fall behind. VMs keep running.",
-				"Check the link and the other cluster: clusterctl replica peer list")
+			add(p.Name, catalog.PeerUnreachable.With(p.Name, reason(p.CodedSilent.Text(p.Silent))))
 		}
 	}
 	for _, r := range s.Replicas {
-		name := shell.Quote(r.Machine)
 		switch r.State {
 		case "conflict":
-			add(Critical, "replica", r.Machine, r.Machine+" was failed over in both clusters", "The VM may be running twice, "+
-				"and is not replicated.", "In the cluster whose data you want to keep: clusterctl replica failover "+name+" --force")
+			add(r.Machine, catalog.ReplicaInConflict.With(r.Machine))
 		case "leaving":
-			add(Weak, "replica", r.Machine, r.Machine+" is being handed over to "+r.Peer, "The VM is stopped, and does not start here.",
-				"If this persists, repeat the failover there, or keep the VM here: clusterctl replica enable "+name)
+			add(r.Machine, catalog.ReplicaLeaving.With(r.Machine, r.Peer))
 		case "late":
-			add(Weak, "replica", r.Machine, fmt.Sprintf("the replica of %s is %v behind%s",
-				r.Machine, (time.Duration(r.LagMs)*time.Millisecond).Round(time.Second), reason(r.Detail)),
-				"A forced failover would lose the data written in that time.", "Check the link, and the volume at the other site: "+
-					"clusterctl replica list")
+			add(r.Machine, catalog.ReplicaBehind.With(r.Machine, (time.Duration(r.LagMs)*time.Millisecond).Round(time.Second),
+				reason(r.CodedDetail.Text(r.Detail))))
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/secret"
 	"quorate/resources"
 )
@@ -25,7 +27,8 @@ func Resources(g *pb.Group, now time.Time) []*apipb.ResourceInfo {
 		as, st := cluster.ResourceOf(r), stands[r.Name]
 		info := &apipb.ResourceInfo{
 			Name: r.Name, Type: r.Type, Settings: maps.Clone(r.Settings), State: st.GetState(), Detail: st.GetDetail(),
-			Restarts: uint32(as.Restarts), RestartPeriodMs: as.Period.Milliseconds(), RestartDelayMs: as.Delay.Milliseconds(), Stays: as.Stays,
+			CodedDetail: st.GetCodedDetail(),
+			Restarts:    uint32(as.Restarts), RestartPeriodMs: as.Period.Milliseconds(), RestartDelayMs: as.Delay.Milliseconds(), Stays: as.Stays,
 			LooksAliveMs: as.LooksAlive.Milliseconds(), IsAliveMs: as.IsAlive.Milliseconds(), TimeoutMs: cluster.TimeoutOf(r).Milliseconds(),
 		}
 		secret.Omit(info, "(not shown)")
@@ -36,7 +39,7 @@ func Resources(g *pb.Group, now time.Time) []*apipb.ResourceInfo {
 			info.State = string(resources.Offline)
 		}
 		if info.Detail == "" && st.GetUnstopped() != "" {
-			info.Detail = "its last stop failed: " + st.Unstopped
+			info.Detail, info.CodedDetail = messagepb.Split(catalog.LastStopFailed.With(st.CodedUnstopped.Text(st.Unstopped)))
 		}
 		for _, any := range r.Needs {
 			info.Needs = append(info.Needs, strings.Join(any.Resources, "|"))

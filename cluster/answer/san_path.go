@@ -2,14 +2,14 @@ package answer
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/disk"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // SanPaths returns the paths from the nodes that are up to the disks that have several paths.
@@ -39,7 +39,6 @@ func sanPathProblems(paths []*apipb.SanPathInfo, add problemAdder) {
 		}
 	}
 	for _, portal := range slices.Sorted(maps.Keys(nodes)) {
-		add(Weak, "san-path", portal, fmt.Sprintf("the path to the SAN over %s is lost on %s", portal, strings.Join(nodes[portal], ", ")),
-			"The nodes use another portal, if there is one.", "Check cables, switches and the SAN's controller: clusterctl san paths")
+		add(portal, catalog.SANPortalLost.With(portal, message.ListOf(nodes[portal], ", ")))
 	}
 }

@@ -3,11 +3,12 @@ package answer
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // Shutdown describes the cluster's shutdown, or returns nil if there is none.
@@ -61,9 +62,8 @@ func shutdownProblem(x *apipb.ShutdownInfo, add problemAdder) {
 	const remedy = "If the power is back: clusterctl cluster shutdown --cancel"
 	switch x.GetState() {
 	case "stopping":
-		add(Critical, "shutdown", "", "the cluster is being shut down"+reason(x.Why), "Still running: "+strings.Join(x.Running, ", ")+".", remedy)
+		add("", catalog.ClusterShuttingDown.With(reason(message.Plain(x.Why)), message.ListOf(x.Running, ", ")))
 	case "down":
-		add(Critical, "shutdown", "", "the cluster is shut down"+reason(x.Why),
-			"The VMs start again when these nodes have restarted: "+strings.Join(x.Awaited, ", ")+".", remedy)
+		add("", catalog.ClusterIsShutDown.With(reason(message.Plain(x.Why)), message.ListOf(x.Awaited, ", ")))
 	}
 }

@@ -10,13 +10,15 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/csv"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // SortedBy returns the values of m sorted by key: shorter keys first, then alphabetically.
@@ -72,16 +74,16 @@ func Node(s *pb.State, n *pb.Node, vote bool) *apipb.NodeInfo {
 			Device: w.Device, TimeoutMs: w.TimeoutMs, Fault: w.Fault, Late: err == nil && w.TimeoutMs >= p.Lease.Milliseconds(),
 		}
 	}
-	out.Reason = withoutDuration(n.Fence.GetReason())
+	out.Reason, out.CodedReason = withoutDuration(n.Fence.GetReason()), nil
 	if _, without := cluster.FencedWhereReached(s, n); len(without) > 0 {
-		out.Reason += fmt.Sprintf("; it is fenced except on %s, whose LUN no node can reach", strings.Join(without, ", "))
+		out.Reason, out.CodedReason = messagepb.Split(catalog.FencedExcept.With(out.CodedReason.Text(out.Reason), message.ListOf(without, ", ")))
 	}
 	if out.State == "fencing" || out.State == "down" {
 		out.DownSinceMs = n.Fence.GetSinceMs()
 	}
 	Drain(s, n, out)
 	if out.Reason == "" && n.Held != "" {
-		out.State, out.Reason = "silent", withoutDuration(n.Held)
+		out.State, out.Reason, out.CodedReason = "silent", withoutDuration(n.Held), nil
 	}
 	for _, a := range n.Addresses {
 		out.Addresses = append(out.Addresses, &apipb.Address{Network: a.Network, Host: a.Host})
@@ -171,7 +173,8 @@ func DirectoryState(s *pb.State, v *pb.Volume) string {
 
 func volumeOnNode(node string, st *pb.VolumeStatus) *apipb.VolumeOnNode {
 	out := &apipb.VolumeOnNode{
-		Node: node, State: st.State, Reason: st.Reason, LastPauseMs: st.Pauses.GetLastMs(), LongestPauseMs: st.Pauses.GetLongestMs(),
+		Node: node, State: st.State, Reason: st.Reason, CodedReason: st.CodedReason, LastPauseMs: st.Pauses.GetLastMs(),
+		LongestPauseMs: st.Pauses.GetLongestMs(),
 	}
 	for i, n := range st.Pauses.GetCounts() {
 		c := &apipb.PauseCount{Count: n}
@@ -188,7 +191,8 @@ func volumeOnNode(node string, st *pb.VolumeStatus) *apipb.VolumeOnNode {
 func Group(s *pb.State, g *pb.Group) *apipb.GroupInfo {
 	out := &apipb.GroupInfo{
 		Name: g.Name, Type: g.Type, State: cluster.GroupStateOf(g.Status.GetState()), Owner: cluster.NodeName(s, g.Owner), Epoch: g.Epoch,
-		Detail: g.Status.GetDetail(), Desired: "stopped", Volume: g.Volume, MemoryMib: g.MemoryMib, Cpus: g.Cpus,
+		Detail: g.Status.GetDetail(), CodedDetail: g.Status.GetCodedDetail(), Desired: "stopped", Volume: g.Volume, MemoryMib: g.MemoryMib,
+		Cpus:          g.Cpus,
 		NextMemoryMib: g.Next.GetMemoryMib(), NextCpus: g.Next.GetCpus(),
 	}
 	if g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE {
@@ -201,13 +205,18 @@ func Group(s *pb.State, g *pb.Group) *apipb.GroupInfo {
 	}
 	switch n := s.Nodes[g.Owner]; {
 	case n.GetState() == pb.NodeState_NODE_STATE_DOWN && g.Desire == pb.Desire_DESIRE_STARTED:
-		out.State, out.Detail = "pending", "its owner is down"
+		detail := catalog.OwnerIsDown.With()
+		out.State, out.Detail, out.CodedDetail = "pending", detail.String(), messagepb.Of(detail)
 	case g.Status.GetEpoch() != g.Epoch && g.Desire == pb.Desire_DESIRE_STARTED:
 		out.State = "pending"
 	}
-	if held := cluster.StartHeld(s, g); held != "" && out.Desired == "started" &&
+	if held := cluster.CodedStartHeld(s, g); !held.IsZero() && out.Desired == "started" &&
 		(out.State == "offline" || out.State == "failed" || out.State == "pending") {
-		out.Detail = strings.TrimPrefix(out.Detail+"; not started: "+held, "; ")
+		if out.Detail == "" {
+			out.Detail, out.CodedDetail = messagepb.Split(catalog.NotStarted.With(held))
+		} else {
+			out.Detail, out.CodedDetail = messagepb.Split(catalog.DetailNotStarted.With(out.CodedDetail.Text(out.Detail), held))
+		}
 	}
 	if g.Migration != nil {
 		out.MigratingTo = cluster.NodeName(s, g.Migration.To)
@@ -241,7 +250,7 @@ func addSavedState(s *pb.State, g *pb.Group, out *apipb.GroupInfo) {
 	}
 	out.SavedMs, out.SavedBytes, out.SavedFault = g.Saved.AtMs, g.Saved.Size, g.Saved.Fault
 	if g.Desire == pb.Desire_DESIRE_STOPPED {
-		out.State, out.Detail = "saved", g.Saved.Fault
+		out.State, out.Detail, out.CodedDetail = "saved", g.Saved.Fault, g.Saved.CodedFault
 	}
 	if to := g.Saved.To; to != 0 {
 		out.MigratingTo = cluster.NodeName(s, to)

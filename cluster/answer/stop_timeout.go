@@ -3,8 +3,7 @@ package answer
 import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
-	"quorate/migration"
+	"quorate/internal/catalog"
 )
 
 // stopTimeoutProblem suggests a longer shutdown timeout, in one problem for all Windows VMs that have the default.
@@ -18,13 +17,7 @@ func stopTimeoutProblem(groups []*apipb.GroupInfo, add problemAdder) {
 	if len(names) == 0 {
 		return
 	}
-	subject := ""
-	if len(names) == 1 {
-		subject = names[0]
-	}
-	add(Weak, "stop-timeout", subject, "Windows has only one minute to shut down in "+migration.Some(names),
-		"Windows installs updates while it shuts down, and a power cut during that can damage it.",
-		"Give each VM more time: clusterctl vm set "+shell.Quote(names[0])+" --stop-timeout 30m")
+	add(onlyOne(names), catalog.StopTimeoutShort.With(someVMs(names, maxNamedVMs), names[0]))
 }
 
 // stopTimeoutIsShort reports whether a Windows VM has no shutdown timeout in its settings. One that a user has chosen is never short.

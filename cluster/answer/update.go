@@ -4,6 +4,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message/messagepb"
 )
 
 var (
@@ -25,8 +26,10 @@ func Update(s *pb.State) *apipb.UpdateInfo {
 	if u == nil {
 		return &apipb.UpdateInfo{}
 	}
+	waits := cluster.CodedUpdateWaits(s)
 	out := &apipb.UpdateInfo{
-		Id: u.Id, State: enumWord(updateStates, int32(u.State)), Why: u.Why, Waits: cluster.UpdateWaits(s), Command: u.Command,
+		Id: u.Id, State: enumWord(updateStates, int32(u.State)), Why: u.Why, CodedWhy: u.CodedWhy, Waits: waits.String(),
+		CodedWaits: messagepb.Of(waits), Command: u.Command,
 		SinceMs: u.SinceMs, EndedMs: u.EndedMs,
 	}
 	for _, n := range u.Nodes {

@@ -36,7 +36,7 @@ func Watch(g *pb.Group) *apipb.WatchInfo {
 	acts, period := cluster.WatchLimit(w)
 	out := &apipb.WatchInfo{
 		AfterMs: cluster.WatchAfter(w).Milliseconds(), Used: uint32(len(cluster.AnswersOf(g, time.Now().UnixMilli()))),
-		Limit: uint32(acts), PeriodMs: period.Milliseconds(), Detail: g.Health.GetDetail(),
+		Limit: uint32(acts), PeriodMs: period.Milliseconds(), Detail: g.Health.GetDetail(), CodedDetail: g.Health.GetCodedDetail(),
 	}
 	for word, act := range WatchActs {
 		if act == w.Act {

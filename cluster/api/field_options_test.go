@@ -15,6 +15,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/fieldpb"
 	"quorate/internal/limit"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/secret"
 	"quorate/resources"
 )
@@ -30,6 +31,9 @@ func fieldsBelow(messages []protoreflect.MessageDescriptor) (fields []protorefle
 		seen[m.FullName()] = true
 		for i := range m.Fields().Len() {
 			f := m.Fields().Get(i)
+			if messagepb.IsCoded(f) { // its text has the options
+				continue
+			}
 			if !m.IsMapEntry() {
 				fields = append(fields, f)
 			}

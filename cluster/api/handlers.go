@@ -17,16 +17,17 @@ import (
 	"quorate/cluster/replica"
 	"quorate/internal/bounded"
 	"quorate/internal/limit"
+	"quorate/internal/rpcerr"
 )
 
 // Services returns the handler for all of clusterd's services. access.Guard decides who may call what.
 func (h *API) Services() http.Handler {
 	mux := http.NewServeMux()
 	enrolPath, enrol := apipbconnect.NewEnrolmentServiceHandler(peer.LimitEnrolment(h.Enrolment), bounded.Requests(maxEnrolRequest),
-		connect.WithInterceptors(limit.Interceptor{}))
+		connect.WithInterceptors(rpcerr.Codes{}, limit.Interceptor{}))
 	mux.Handle(enrolPath, http.MaxBytesHandler(enrol, maxEnrolRequest))
 	loginPath, login := apipbconnect.NewLoginServiceHandler(accountService{h}, bounded.Requests(maxEnrolRequest),
-		connect.WithInterceptors(limit.Interceptor{}, errorCodes()))
+		connect.WithInterceptors(rpcerr.Codes{}, limit.Interceptor{}, errorCodes()))
 	mux.Handle(loginPath, http.MaxBytesHandler(login, maxEnrolRequest))
 	opts := h.options()
 	mux.Handle(apipbconnect.NewAccountServiceHandler(accountService{h}, opts))
@@ -71,7 +72,7 @@ func withErrorCode(err error) error {
 			return err
 		}
 		// Keep the context that was wrapped around the connect error.
-		out := connect.NewError(ce.Code(), errors.New(strings.Replace(err.Error(), ce.Error(), ce.Message(), 1)))
+		out := connect.NewError(ce.Code(), rpcerr.TextOf(err).Err())
 		for _, d := range ce.Details() {
 			out.AddDetail(d)
 		}
@@ -111,7 +112,7 @@ const (
 
 func (h *API) options() connect.HandlerOption {
 	return connect.WithHandlerOptions(
-		connect.WithInterceptors(limit.Interceptor{}),
+		connect.WithInterceptors(rpcerr.Codes{}, limit.Interceptor{}),
 		connect.WithInterceptors(tagFilter{h}, errorCodes(), naming{h}, tagChecks{h}, connect.UnaryInterceptorFunc(h.privileged)),
 		connect.WithCompressMinBytes(compressFrom),
 		connect.WithConditionalHandlerOptions(func(s connect.Spec) []connect.HandlerOption {

@@ -14,6 +14,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/tagview"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 )
 
 // Rights by tag take two interceptors. tagChecks sees a request after its names are resolved, and refuses it unless it is about the
@@ -141,8 +142,8 @@ func redacted(v *tagview.View, err error) error {
 	if _, own := errors.AsType[tagRefusalError](err); !is || own {
 		return err
 	}
-	if text := v.Redact(e.Message()); text != e.Message() {
-		return connect.NewError(e.Code(), errors.New(text))
+	if text := v.Redact(rpcerr.TextOf(e)); text.String() != e.Message() {
+		return connect.NewError(e.Code(), text.Err())
 	}
 	return err
 }

@@ -122,7 +122,8 @@ func findTask(m *member.Member, id uint64) (info *apipb.TaskInfo, op pb.Operatio
 
 func taskInfo(s *pb.State, t *pb.Task) *apipb.TaskInfo {
 	info := &apipb.TaskInfo{
-		Id: t.Id, Operation: cluster.OperationName(t.Operation), Machine: t.Machine, Detail: t.Detail, Reason: t.Reason, By: t.By,
+		Id: t.Id, Operation: cluster.OperationName(t.Operation), Machine: t.Machine, Detail: t.Detail, CodedDetail: t.CodedDetail,
+		Reason: t.Reason, CodedReason: t.CodedReason, By: t.By,
 		Node: cluster.NodeName(s, t.Node), Done: t.Done, Total: t.Total, Percent: uint32(cluster.TaskPercent(t)),
 		BegunMs: t.BegunMs, EndedMs: t.EndedMs, CancelledBy: t.CancelledBy,
 	}

@@ -88,7 +88,7 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	}
 	out.Peers, out.Replicas = s.Peers, s.Replicas
 	for _, p := range s.Peers {
-		p.Unconfirmed, p.Silent, p.SilentMs = 0, "", 0
+		p.Unconfirmed, p.Silent, p.CodedSilent, p.SilentMs = 0, "", nil, 0
 	}
 	for name, r := range s.Replicas {
 		out.Replicas[name] = &pb.Replica{

@@ -3,7 +3,6 @@ package backupjob
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/sitelink"
 	"quorate/cluster/sitelink/sitepb"
+	"quorate/internal/catalog"
 	"quorate/protection"
 	"quorate/protection/capture"
 	"quorate/protection/store"
@@ -113,7 +113,7 @@ func (s Server) destination(ctx context.Context, job Job, r store.Request) (func
 			return nil, err
 		}
 		if !MadeBy(point, job.ClusterID, job.Cluster) && point.Labels[LabelClusterID] != "" {
-			return nil, fmt.Errorf("%w: another cluster has backed up a copy of %s as %s", store.ErrExists, job.Machine, point.ID)
+			return nil, catalog.BackedUpByOtherCluster.Err(store.ErrExists, job.Machine, point.ID)
 		}
 		return Summary(point), nil
 	}, nil
@@ -214,7 +214,7 @@ func runCancellable[T any](ctx context.Context, do func() (T, error), late func(
 		return a.value, a.err
 	case <-ctx.Done():
 		var none T
-		return none, fmt.Errorf("the VM's volume does not respond: %w", ctx.Err())
+		return none, catalog.VMVolumeSilent.Err(ctx.Err())
 	}
 }
 

@@ -3,7 +3,6 @@ package backupjob
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -13,8 +12,9 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
-	"quorate/internal/shell"
 	"quorate/protection"
 )
 
@@ -104,11 +104,9 @@ func (r *Runner) pruneAndArchive(ctx context.Context, job Job, stored bool) {
 		return
 	}
 	if err := r.Data.Archive(ctx, t, job.directory()); err == nil {
-		r.emitEvent(ctx, cluster.Info, "backup-archived", job.Machine,
-			fmt.Sprintf("%s has the restore points of %s up to %s", t.Archive.Url, job.Machine, job.Point))
+		r.emitEvent(ctx, job.Machine, catalog.BackupArchived.With(t.Archive.Url, job.Machine, job.Point))
 	} else if ctx.Err() == nil {
-		r.emitEvent(ctx, cluster.Error, "backup-not-archived", job.Machine,
-			fmt.Sprintf("restore points of %s were not copied to %s: %v", job.Machine, t.Archive.Url, err))
+		r.emitEvent(ctx, job.Machine, catalog.BackupNotArchived.With(job.Machine, t.Archive.Url, message.OfError(err)))
 	}
 }
 
@@ -143,8 +141,7 @@ func (r *Runner) prune(ctx context.Context, job Job) {
 		err = r.Data.Remove(ctx, job.Target, job.directory(), ids)
 	}
 	if err != nil && ctx.Err() == nil {
-		r.emitEvent(ctx, cluster.Warning, "backup-not-pruned", job.Machine, fmt.Sprintf("old restore points of %s were not removed from %s: %v",
-			job.Machine, job.Target.Name, err))
+		r.emitEvent(ctx, job.Machine, catalog.BackupNotPruned.With(job.Machine, job.Target.Name, message.OfError(err)))
 	}
 }
 
@@ -164,9 +161,7 @@ func (r *Runner) reportDamage(ctx context.Context, job Job, points []protection.
 		r.reported[key] = true
 		r.mu.Unlock()
 		if !known {
-			r.emitEvent(ctx, cluster.Error, "backup-damaged", job.Machine, fmt.Sprintf(
-				"the restore point %s of %s in %s cannot be restored, and stays until you run `clusterctl backup remove %s`: %s",
-				p.ID, job.Machine, job.Target.Name, shell.Quote(job.Machine+"@"+p.ID), p.Damage))
+			r.emitEvent(ctx, job.Machine, catalog.BackupDamagedKept.With(p.ID, job.Machine, job.Target.Name, p.Damage, job.Machine+"@"+p.ID))
 		}
 	}
 }

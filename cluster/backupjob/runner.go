@@ -14,7 +14,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -23,8 +22,12 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/notes"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 	"quorate/internal/hold"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/protection"
 	"quorate/protection/capture"
 	"quorate/protection/store"
@@ -88,7 +91,7 @@ type Job struct {
 func (j Job) directory() string { return cmp.Or(j.Directory, j.Machine) }
 
 // ErrEnded means that a VM's process exited during its backup.
-var ErrEnded = errors.New("its process has ended")
+var ErrEnded = catalog.ItsProcessHasEnded.Err()
 
 // Data accesses VM disks and backup targets. Each call returns soon after its context is cancelled.
 type Data interface {
@@ -148,7 +151,8 @@ func (r *Runner) Run(ctx context.Context, act cluster.RunBackup) error {
 	r.Log.Info("backup ended", zap.String("machine", act.Group), zap.Uint64("job", act.Job), zap.String("point", end.Point.GetId()),
 		zap.Error(err))
 	if err != nil {
-		end.Reason, end.Failed = err.Error(), !errors.Is(err, ErrEnded)
+		reason := message.OfError(err)
+		end.Reason, end.CodedReason, end.Failed = reason.String(), messagepb.Of(reason), !errors.Is(err, ErrEnded)
 	}
 	if err := r.end(ctx, end, act.Off); err != nil {
 		return err
@@ -161,8 +165,9 @@ func (r *Runner) Run(ctx context.Context, act cluster.RunBackup) error {
 
 // Clean ends an abandoned attempt.
 func (r *Runner) Clean(ctx context.Context, act cluster.CleanBackup) error {
+	reason := catalog.ClusterdStoppedInBackup.With()
 	return r.end(ctx, &pb.BackupEnd{
-		Machine: act.Group, Attempt: act.Attempt, Epoch: act.Epoch, Reason: "clusterd on its node was stopped or killed during the backup",
+		Machine: act.Group, Attempt: act.Attempt, Epoch: act.Epoch, Reason: reason.String(), CodedReason: messagepb.Of(reason),
 	}, act.Off)
 }
 
@@ -173,10 +178,9 @@ func (r *Runner) end(ctx context.Context, end *pb.BackupEnd, off bool) error {
 		clean, cancel := r.Clock.WithTimeout(context.WithoutCancel(ctx), cleanTimeout)
 		defer cancel()
 		if err := r.Data.Clean(clean, end.Machine); errors.Is(err, capture.ErrFrozen) {
-			r.emitEvent(ctx, cluster.Error, "backup-not-thawed", end.Machine,
-				fmt.Sprintf("the backup of %s could not thaw its guest: %v", end.Machine, err))
+			r.emitEvent(ctx, end.Machine, catalog.BackupNotThawed.With(end.Machine, message.OfError(err)))
 		} else if err != nil {
-			return fmt.Errorf("clean up after the backup of %s: %w", end.Machine, err)
+			return catalog.BackupCleanupFailed.Err(end.Machine, err)
 		}
 	}
 	cmd := &pb.Command{Kind: &pb.Command_BackupEnd{BackupEnd: end}}
@@ -188,11 +192,9 @@ func (r *Runner) end(ctx context.Context, end *pb.BackupEnd, off bool) error {
 }
 
 // emitEvent writes an event, or logs it if that fails.
-func (r *Runner) emitEvent(ctx context.Context, level, kind, machine, text string) {
-	if _, err := r.Propose(ctx, &pb.Command{
-		Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: kind, Subject: machine, Text: text}},
-	}); err != nil {
-		r.Log.Warn(text, zap.NamedError("not recorded", err))
+func (r *Runner) emitEvent(ctx context.Context, machine string, event message.Text) {
+	if _, err := r.Propose(ctx, notes.Command(machine, event)); err != nil {
+		r.Log.Warn(event.String(), zap.NamedError("not recorded", err))
 	}
 }
 
@@ -200,8 +202,8 @@ func (r *Runner) emitEvent(ctx context.Context, level, kind, machine, text strin
 func (r *Runner) describe(act cluster.RunBackup, number uint64) (job Job, err error) {
 	r.DB.View(func(s *pb.State) {
 		g := s.Groups[act.Group]
-		if why := cluster.BackupInterrupted(g, number); why != "" {
-			err = errors.New(why)
+		if why := cluster.CodedBackupInterrupted(g, number); !why.IsZero() {
+			err = why.Err()
 			return
 		}
 		j := cluster.BackupJobOf(g, act.Job)
@@ -230,12 +232,12 @@ func AddedAt(g *pb.Group) time.Time {
 func (r *Runner) interrupted(job Job, number uint64) (err error) {
 	r.DB.View(func(s *pb.State) {
 		g := s.Groups[job.Machine]
-		why := cluster.BackupInterrupted(g, number)
+		why := cluster.CodedBackupInterrupted(g, number)
 		if job.Peer == nil {
-			why = cmp.Or(why, cluster.StaleCopy(s, g))
+			why = cmp.Or(why, cluster.CodedStaleCopy(s, g))
 		}
-		if why != "" {
-			err = errors.New(why)
+		if !why.IsZero() {
+			err = why.Err()
 		}
 	})
 	return err

@@ -3,10 +3,11 @@ package checkpoint
 import (
 	"context"
 	"errors"
-	"fmt"
 
-	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/notes"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/protection/capture"
 )
 
@@ -32,13 +33,13 @@ func (p process) thaw(ctx context.Context) error { return capture.Thaw(ctx, p.Ma
 func (k *work) applyFrozen(ctx context.Context) error {
 	guest, can := k.process.(freezer)
 	if !can {
-		return errors.New("its guest cannot be frozen")
+		return catalog.GuestNotFreezable.Err()
 	}
 	if err := k.Settle(ctx, k.g.Name, k.folder); err != nil {
 		return err
 	}
 	if err := guest.followFrozen(ctx, k.localGroup(k.g.Name).GetCheckpoints()); err != nil {
-		return fmt.Errorf("%w: check its guest agent, or leave out --freeze", err)
+		return catalog.FreezeFailed.Err(err)
 	}
 	return nil
 }
@@ -50,9 +51,7 @@ func (k *work) thawLeftover(ctx context.Context) {
 		return
 	}
 	if err := guest.thaw(ctx); errors.Is(err, capture.ErrFrozen) {
-		_, _ = k.Node.Propose(ctx, &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{ // the next work reports it again
-			Level: cluster.Error, Kind: "checkpoint-failed", Subject: k.g.Name,
-			Text: fmt.Sprintf("the guest of %s was not thawed: %v", k.g.Name, err),
-		}}})
+		event := catalog.CheckpointFailedNotThawed.With(k.g.Name, message.OfError(err))
+		_, _ = k.Node.Propose(ctx, notes.Command(k.g.Name, event)) // the next work reports it again
 	}
 }

@@ -3,8 +3,6 @@ package checkpoint
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -13,6 +11,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/durable"
 	"quorate/internal/qmp"
 	"quorate/internal/trash"
@@ -60,8 +59,7 @@ func (Server) Index(_ context.Context, folder string) (*pb.Checkpoints, error) {
 		err = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(file.Checkpoints, cp)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s is damaged: remove it if `clusterctl checkpoint list` shows the checkpoints, and the cluster writes it "+
-			"again: %w", filepath.Join(folder, vm.CheckpointIndex), err)
+		return nil, catalog.CheckpointIndexDamaged.Err(filepath.Join(folder, vm.CheckpointIndex), err)
 	}
 	return cp, nil
 }
@@ -124,7 +122,7 @@ func (s Server) disks(ctx context.Context, g *pb.Group, folder string) (overlay.
 	if m := s.Machine(g.Name); m != nil {
 		now, err := m.Now(ctx)
 		if err == nil && !sameDisks(now.Disks, settings.Disks) {
-			err = errors.New("the VM has disk changes pending for its next start: stop it and start it first")
+			err = catalog.DiskChangesPending.Err()
 		}
 		if err == nil && g.Checkpoints.Request.Memory {
 			_, err = s.SavedBy(ctx, now, folder)
@@ -138,7 +136,7 @@ func (s Server) disks(ctx context.Context, g *pb.Group, folder string) (overlay.
 	}
 	had := DisksOf(folder, g.Checkpoints)
 	if !sameDisks(had.All, settings.Disks) {
-		return overlay.Disks{}, errors.New("the VM's settings list different disks than its checkpoints: delete those checkpoints first")
+		return overlay.Disks{}, catalog.DisksDifferFromCheckpoints.Err()
 	}
 	return had, nil
 }

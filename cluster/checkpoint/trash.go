@@ -9,6 +9,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/trash"
 	"quorate/resources/vm"
 	"quorate/resources/vm/overlay"
@@ -94,7 +95,7 @@ func revertLayer(ctx context.Context, folder string, cp *pb.Checkpoints, to *pb.
 	if volume, id, restores := strings.Cut(r.Trash, "/"); restores {
 		bin := trash.Bin{Volume: filepath.Join(filepath.Dir(filepath.Dir(folder)), volume)}
 		if !bin.Has(id) {
-			return fmt.Errorf("%s: %w", id, trash.ErrNoEntry)
+			return catalog.WithCause.Err(id, trash.ErrNoEntry)
 		}
 		return disks.ImportLayer(ctx, bin.Content(id), r.Id, to.Layer)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -13,7 +12,10 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 	"quorate/internal/hold"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/mutant"
 )
 
@@ -83,14 +85,14 @@ func (w *Worker) Adopt(ctx context.Context, group, folder string) (*pb.Checkpoin
 func (w *Worker) Settle(ctx context.Context, group, folder string) error {
 	index, err := w.Adopt(ctx, group, folder)
 	if err != nil {
-		return fmt.Errorf("read the checkpoint index: %w", err)
+		return catalog.CheckpointIndexUnreadable.Err(err)
 	}
 	cp := w.localGroup(group).GetCheckpoints()
 	if cp.GetRevision() <= index.GetRevision() {
 		return nil
 	}
 	if err := w.Folders.WriteIndex(ctx, folder, cp, cp.Reverted != index.GetReverted()); err != nil {
-		return fmt.Errorf("write the checkpoint index: %w", err)
+		return catalog.CheckpointIndexUnwritable.Err(err)
 	}
 	return nil
 }
@@ -143,7 +145,7 @@ func (w *Worker) Tend(ctx context.Context, act cluster.TendCheckpoints) error {
 		}
 		fault = cmp.Or(fault, err)
 	} else if err := w.Folders.Sweep(ctx, k.g, k.folder); err != nil && fault == nil {
-		fault, end.Request = fmt.Errorf("remove files that are not needed any more: %w", err), 0
+		fault, end.Request = catalog.UnusedFilesNotRemoved.Err(err), 0
 	}
 	switch {
 	case errors.Is(fault, errYields):
@@ -154,17 +156,17 @@ func (w *Worker) Tend(ctx context.Context, act cluster.TendCheckpoints) error {
 	if end.Settled = k.settled; fault == nil {
 		end.Request = 0
 	} else {
-		end.Fault = fault.Error()
+		end.Fault, end.CodedFault = messagepb.Split(message.OfError(fault))
 	}
 	_, err = w.Node.Propose(ctx, &pb.Command{Kind: &pb.Command_CheckpointsEnd{CheckpointsEnd: end}})
 	return errors.Join(fault, err)
 }
 
-var errStopped = errors.New("the VM was stopped meanwhile")
+var errStopped = catalog.StoppedMeanwhile.Err()
 
 // errUnchanged marks an error after which the process, the folder and the database still agree on the
 // layers, so that the work can end.
-var errUnchanged = errors.New("the VM's disks are unchanged")
+var errUnchanged = catalog.DisksUnchanged.Err()
 
 // syncLayers switches the index, and then QEMU, to the committed layers, and resumes the VM.
 func (k *work) syncLayers(ctx context.Context) error {
@@ -173,7 +175,7 @@ func (k *work) syncLayers(ctx context.Context) error {
 		return err
 	}
 	if g.Checkpoints.GetWork() != k.id {
-		return fmt.Errorf("checkpoint operation %d has ended", k.id)
+		return catalog.CheckpointOperationEnded.Err(k.id)
 	}
 	k.g = g
 	return k.apply(ctx)
@@ -255,7 +257,7 @@ func (k *work) runRequest(ctx context.Context, r *pb.CheckpointRequest) error {
 	case r.Revert != 0 && k.process != nil:
 		return errYields // the VM is still stopping
 	case (r.Memory || r.Freeze) && k.process == nil:
-		return errors.New("the VM is no longer running")
+		return catalog.NoLongerRunning.Err()
 	}
 	disks, err := k.Folders.NewLayer(ctx, k.g, k.folder)
 	if err != nil {
@@ -294,10 +296,10 @@ func (k *work) saveMemory(ctx context.Context) (*pb.SavedState, error) {
 	}
 	wanted, end := k.cancelWhen(ctx, func(_ *pb.State, g *pb.Group) error {
 		if g.Checkpoints.Request.GetId() != g.Checkpoints.Current {
-			return errors.New("the checkpoint was cancelled")
+			return catalog.CheckpointCancelled.Err()
 		}
 		if g.Desire != pb.Desire_DESIRE_STARTED {
-			return errors.New("the VM is being stopped")
+			return catalog.VMBeingStopped.Err()
 		}
 		return nil
 	})
@@ -307,7 +309,7 @@ func (k *work) saveMemory(ctx context.Context) (*pb.SavedState, error) {
 }
 
 // errYields interrupts a merge for a more urgent operation. The merge is retried later.
-var errYields = errors.New("another operation on the VM takes priority")
+var errYields = catalog.OtherOperationFirst.Err()
 
 func (k *work) merge(ctx context.Context, m cluster.Merge) error {
 	cp, running := k.g.Checkpoints, k.process != nil

@@ -15,6 +15,7 @@ import (
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	descriptorpb "google.golang.org/protobuf/types/descriptorpb"
 	_ "quorate/internal/fieldpb"
+	messagepb "quorate/internal/message/messagepb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -1879,7 +1880,8 @@ type Task struct {
 	Machine     string                 `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"`
 	NewName     string                 `protobuf:"bytes,4,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"` // the name that a clone or rename also reserves
 	Detail      string                 `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`                  // such as "to Volume2"
-	By          string                 `protobuf:"bytes,6,opt,name=by,proto3" json:"by,omitempty"`                          // the requesting user; empty: the cluster
+	CodedDetail *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_detail,json=codedDetail,proto3" json:"coded_detail,omitempty"`
+	By          string                 `protobuf:"bytes,6,opt,name=by,proto3" json:"by,omitempty"` // the requesting user; empty: the cluster
 	BegunMs     int64                  `protobuf:"varint,7,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`
 	Node        uint64                 `protobuf:"varint,8,opt,name=node,proto3" json:"node,omitempty"`    // the node that runs the task
 	Ref         uint64                 `protobuf:"varint,9,opt,name=ref,proto3" json:"ref,omitempty"`      // the operation's ID in the group's fields; for a claim, a random token of its holder
@@ -1888,6 +1890,7 @@ type Task struct {
 	CancelledBy string                 `protobuf:"bytes,12,opt,name=cancelled_by,json=cancelledBy,proto3" json:"cancelled_by,omitempty"`
 	Outcome     TaskOutcome            `protobuf:"varint,13,opt,name=outcome,proto3,enum=quorate.cluster.v1.TaskOutcome" json:"outcome,omitempty"`
 	Reason      string                 `protobuf:"bytes,14,opt,name=reason,proto3" json:"reason,omitempty"` // why the task failed
+	CodedReason *messagepb.Message     `protobuf:"bytes,3014,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	EndedMs     int64                  `protobuf:"varint,15,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
 	// The following fields are set only for claims.
 	NodeEpoch     uint64 `protobuf:"varint,16,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"`
@@ -1963,6 +1966,13 @@ func (x *Task) GetDetail() string {
 	return ""
 }
 
+func (x *Task) GetCodedDetail() *messagepb.Message {
+	if x != nil {
+		return x.CodedDetail
+	}
+	return nil
+}
+
 func (x *Task) GetBy() string {
 	if x != nil {
 		return x.By
@@ -2024,6 +2034,13 @@ func (x *Task) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *Task) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 func (x *Task) GetEndedMs() int64 {
@@ -2935,6 +2952,7 @@ type BackupCheck struct {
 	AtMs          int64                  `protobuf:"varint,3,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	Booted        bool                   `protobuf:"varint,4,opt,name=booted,proto3" json:"booted,omitempty"`
 	Fault         string                 `protobuf:"bytes,5,opt,name=fault,proto3" json:"fault,omitempty"` // empty: the restore point is intact, and has booted if that was tried
+	CodedFault    *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3002,6 +3020,13 @@ func (x *BackupCheck) GetFault() string {
 		return x.Fault
 	}
 	return ""
+}
+
+func (x *BackupCheck) GetCodedFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedFault
+	}
+	return nil
 }
 
 // BackupReporting says when the daily report about backups is made.
@@ -3263,8 +3288,9 @@ type BackupJob struct {
 	Failures      uint32                 `protobuf:"varint,7,opt,name=failures,proto3" json:"failures,omitempty"`                            // attempts that failed; the others were interrupted
 	NotBeforeMs   int64                  `protobuf:"varint,8,opt,name=not_before_ms,json=notBeforeMs,proto3" json:"not_before_ms,omitempty"` // earliest time of the next attempt
 	Reason        string                 `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`                                 // why the last attempt, or the job, made no restore point
-	Node          uint64                 `protobuf:"varint,10,opt,name=node,proto3" json:"node,omitempty"`                                   // the node of the last attempt
-	BegunMs       int64                  `protobuf:"varint,11,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`              // the start of the last attempt
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3009,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
+	Node          uint64                 `protobuf:"varint,10,opt,name=node,proto3" json:"node,omitempty"`                      // the node of the last attempt
+	BegunMs       int64                  `protobuf:"varint,11,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"` // the start of the last attempt
 	Outcome       BackupOutcome          `protobuf:"varint,12,opt,name=outcome,proto3,enum=quorate.cluster.v1.BackupOutcome" json:"outcome,omitempty"`
 	EndedMs       int64                  `protobuf:"varint,13,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
 	Point         *BackupPoint           `protobuf:"bytes,14,opt,name=point,proto3" json:"point,omitempty"`
@@ -3366,6 +3392,13 @@ func (x *BackupJob) GetReason() string {
 	return ""
 }
 
+func (x *BackupJob) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
+}
+
 func (x *BackupJob) GetNode() uint64 {
 	if x != nil {
 		return x.Node
@@ -3410,15 +3443,16 @@ func (x *BackupJob) GetPointId() string {
 
 // BackupAttempt is a node's attempt at a job.
 type BackupAttempt struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	Job           uint64                 `protobuf:"varint,2,opt,name=job,proto3" json:"job,omitempty"`
-	Target        string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`            // the group's epoch
-	Off           bool                   `protobuf:"varint,5,opt,name=off,proto3" json:"off,omitempty"`                // the VM is read from its files
-	Interrupted   string                 `protobuf:"bytes,6,opt,name=interrupted,proto3" json:"interrupted,omitempty"` // why the attempt must be aborted, or empty
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Id               uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Job              uint64                 `protobuf:"varint,2,opt,name=job,proto3" json:"job,omitempty"`
+	Target           string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	Epoch            uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`            // the group's epoch
+	Off              bool                   `protobuf:"varint,5,opt,name=off,proto3" json:"off,omitempty"`                // the VM is read from its files
+	Interrupted      string                 `protobuf:"bytes,6,opt,name=interrupted,proto3" json:"interrupted,omitempty"` // why the attempt must be aborted, or empty
+	CodedInterrupted *messagepb.Message     `protobuf:"bytes,3006,opt,name=coded_interrupted,json=codedInterrupted,proto3" json:"coded_interrupted,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *BackupAttempt) Reset() {
@@ -3491,6 +3525,13 @@ func (x *BackupAttempt) GetInterrupted() string {
 		return x.Interrupted
 	}
 	return ""
+}
+
+func (x *BackupAttempt) GetCodedInterrupted() *messagepb.Message {
+	if x != nil {
+		return x.CodedInterrupted
+	}
+	return nil
 }
 
 // BackupPoint describes a restore point that is stored.
@@ -3582,6 +3623,7 @@ type Peer struct {
 	Bandwidth     uint64                 `protobuf:"varint,7,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`        // limit for all transfers from one node to the peer, in bytes per second; 0: no limit
 	Unconfirmed   uint64                 `protobuf:"varint,8,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`    // the outage of this cluster since which the peer has not responded; 0: none
 	Silent        string                 `protobuf:"bytes,9,opt,name=silent,proto3" json:"silent,omitempty"`               // why the peer is unreachable; empty if it is reachable
+	CodedSilent   *messagepb.Message     `protobuf:"bytes,3009,opt,name=coded_silent,json=codedSilent,proto3" json:"coded_silent,omitempty"`
 	SilentMs      int64                  `protobuf:"varint,10,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`
 	MachineTypes  []string               `protobuf:"bytes,11,rep,name=machine_types,json=machineTypes,proto3" json:"machine_types,omitempty"` // the q35 types that all its nodes have and none has deprecated; empty: unknown
 	unknownFields protoimpl.UnknownFields
@@ -3679,6 +3721,13 @@ func (x *Peer) GetSilent() string {
 		return x.Silent
 	}
 	return ""
+}
+
+func (x *Peer) GetCodedSilent() *messagepb.Message {
+	if x != nil {
+		return x.CodedSilent
+	}
+	return nil
 }
 
 func (x *Peer) GetSilentMs() int64 {
@@ -3830,6 +3879,7 @@ type Replica struct {
 	Point      *BackupPoint           `protobuf:"bytes,8,opt,name=point,proto3" json:"point,omitempty"`                     // the standby's newest restore point; at the primary, stored is the number of bytes transferred
 	Off        bool                   `protobuf:"varint,9,opt,name=off,proto3" json:"off,omitempty"`                        // the VM was off when that restore point was taken
 	Fault      string                 `protobuf:"bytes,10,opt,name=fault,proto3" json:"fault,omitempty"`                    // why the latest transfer failed
+	CodedFault *messagepb.Message     `protobuf:"bytes,3010,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
 	Late       bool                   `protobuf:"varint,11,opt,name=late,proto3" json:"late,omitempty"`
 	// The following fields are set on the primary.
 	DueMs    int64  `protobuf:"varint,12,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"` // when the latest restore point was queued
@@ -3945,6 +3995,13 @@ func (x *Replica) GetFault() string {
 		return x.Fault
 	}
 	return ""
+}
+
+func (x *Replica) GetCodedFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedFault
+	}
+	return nil
 }
 
 func (x *Replica) GetLate() bool {
@@ -4178,6 +4235,7 @@ type FailoverRecord struct {
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	SilentMs      int64                  `protobuf:"varint,6,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"` // as in NodeDown; 0: not known
 	LedMs         int64                  `protobuf:"varint,7,opt,name=led_ms,json=ledMs,proto3" json:"led_ms,omitempty"`
 	Found         *Stamp                 `protobuf:"bytes,8,opt,name=found,proto3" json:"found,omitempty"`
@@ -4253,6 +4311,13 @@ func (x *FailoverRecord) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *FailoverRecord) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 func (x *FailoverRecord) GetSilentMs() int64 {
@@ -6524,6 +6589,7 @@ type Update struct {
 	Command       string                 `protobuf:"bytes,2,opt,name=command,proto3" json:"command,omitempty"` // a shell command, run as root
 	State         UpdateState            `protobuf:"varint,3,opt,name=state,proto3,enum=quorate.cluster.v1.UpdateState" json:"state,omitempty"`
 	Why           string                 `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"` // why the update stopped or was cancelled
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	SinceMs       int64                  `protobuf:"varint,5,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	EndedMs       int64                  `protobuf:"varint,6,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
 	Force         DrainForce             `protobuf:"varint,7,opt,name=force,proto3,enum=quorate.cluster.v1.DrainForce" json:"force,omitempty"`
@@ -6591,6 +6657,13 @@ func (x *Update) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *Update) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
 }
 
 func (x *Update) GetSinceMs() int64 {
@@ -7799,10 +7872,11 @@ type Drain struct {
 	Shutdown      bool                `protobuf:"varint,5,opt,name=shutdown,proto3" json:"shutdown,omitempty"`
 	Epoch         uint64              `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"` // the node's epoch when the drain began
 	BootId        string              `protobuf:"bytes,7,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
-	Away          []string            `protobuf:"bytes,8,rep,name=away,proto3" json:"away,omitempty"`                                                                                    // VMs that were moved away
-	AwayVolumes   []string            `protobuf:"bytes,9,rep,name=away_volumes,json=awayVolumes,proto3" json:"away_volumes,omitempty"`                                                   // volumes whose coordinator role was moved away
-	Held          []string            `protobuf:"bytes,10,rep,name=held,proto3" json:"held,omitempty"`                                                                                   // VMs that were stopped or saved for the drain, and start again after it
-	Waits         string              `protobuf:"bytes,11,opt,name=waits,proto3" json:"waits,omitempty"`                                                                                 // why the drain is blocked, or empty
+	Away          []string            `protobuf:"bytes,8,rep,name=away,proto3" json:"away,omitempty"`                                  // VMs that were moved away
+	AwayVolumes   []string            `protobuf:"bytes,9,rep,name=away_volumes,json=awayVolumes,proto3" json:"away_volumes,omitempty"` // volumes whose coordinator role was moved away
+	Held          []string            `protobuf:"bytes,10,rep,name=held,proto3" json:"held,omitempty"`                                 // VMs that were stopped or saved for the drain, and start again after it
+	Waits         string              `protobuf:"bytes,11,opt,name=waits,proto3" json:"waits,omitempty"`                               // why the drain is blocked, or empty
+	CodedWaits    *messagepb.Message  `protobuf:"bytes,3011,opt,name=coded_waits,json=codedWaits,proto3" json:"coded_waits,omitempty"`
 	Setbacks      map[string]*Setback `protobuf:"bytes,12,rep,name=setbacks,proto3" json:"setbacks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by VM
 	Stops         bool                `protobuf:"varint,13,opt,name=stops,proto3" json:"stops,omitempty"`                                                                                // the node has announced its shutdown at this epoch; unlike shutdown, also set during an update
 	unknownFields protoimpl.UnknownFields
@@ -7916,6 +7990,13 @@ func (x *Drain) GetWaits() string {
 	return ""
 }
 
+func (x *Drain) GetCodedWaits() *messagepb.Message {
+	if x != nil {
+		return x.CodedWaits
+	}
+	return nil
+}
+
 func (x *Drain) GetSetbacks() map[string]*Setback {
 	if x != nil {
 		return x.Setbacks
@@ -7936,6 +8017,7 @@ type Setback struct {
 	Times         uint32                 `protobuf:"varint,1,opt,name=times,proto3" json:"times,omitempty"`
 	To            uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"` // the last target node; 0: the VM was to be saved
 	Why           string                 `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7989,6 +8071,13 @@ func (x *Setback) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *Setback) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
 }
 
 // Returning lists the groups and volumes that fail back to a node after its drain.
@@ -8965,6 +9054,7 @@ type Fence struct {
 	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`   // the node's epoch when it was declared dead
 	Fencer        uint64                 `protobuf:"varint,2,opt,name=fencer,proto3" json:"fencer,omitempty"` // the node that removes keys
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	SinceMs       int64                  `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	Disks         []string               `protobuf:"bytes,5,rep,name=disks,proto3" json:"disks,omitempty"` // the disks that each need a proof of fencing
 	Proofs        []*Proof               `protobuf:"bytes,6,rep,name=proofs,proto3" json:"proofs,omitempty"`
@@ -9026,6 +9116,13 @@ func (x *Fence) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *Fence) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 func (x *Fence) GetSinceMs() int64 {
@@ -9092,6 +9189,7 @@ type Quorum struct {
 	WitnessHost       uint64                 `protobuf:"varint,4,opt,name=witness_host,json=witnessHost,proto3" json:"witness_host,omitempty"`    // node, as last recorded
 	WitnessGeneration uint64                 `protobuf:"varint,5,opt,name=witness_generation,json=witnessGeneration,proto3" json:"witness_generation,omitempty"`
 	Why               string                 `protobuf:"bytes,6,opt,name=why,proto3" json:"why,omitempty"`
+	CodedWhy          *messagepb.Message     `protobuf:"bytes,3006,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	// The previous witness, which is hosted until it has lost its vote.
 	FormerDisk  string `protobuf:"bytes,30,opt,name=former_disk,json=formerDisk,proto3" json:"former_disk,omitempty"`
 	FormerVoter uint64 `protobuf:"varint,31,opt,name=former_voter,json=formerVoter,proto3" json:"former_voter,omitempty"`
@@ -9172,6 +9270,13 @@ func (x *Quorum) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *Quorum) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
 }
 
 func (x *Quorum) GetFormerDisk() string {
@@ -9745,10 +9850,11 @@ func (x *LeftKey) GetEpoch() uint64 {
 }
 
 type VolumeStatus struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	State     string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"` // direct, redirected, paused, offline
-	Reason    string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	NodeEpoch uint64                 `protobuf:"varint,3,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	State       string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"` // direct, redirected, paused, offline
+	Reason      string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason *messagepb.Message     `protobuf:"bytes,3002,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
+	NodeEpoch   uint64                 `protobuf:"varint,3,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"`
 	// How long the node's operations waited while the volume changed its coordinator.
 	Pauses *Pauses `protobuf:"bytes,130,opt,name=pauses,proto3" json:"pauses,omitempty"`
 	// Nodes that have blocked the volume for too long, as reported by its coordinator.
@@ -9801,6 +9907,13 @@ func (x *VolumeStatus) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *VolumeStatus) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 func (x *VolumeStatus) GetNodeEpoch() uint64 {
@@ -9960,12 +10073,13 @@ type Group struct {
 	Restarts       uint32                 `protobuf:"varint,11,opt,name=restarts,proto3" json:"restarts,omitempty"`                            // failed starts since the group was last online
 	NotBeforeMs    int64                  `protobuf:"varint,12,opt,name=not_before_ms,json=notBeforeMs,proto3" json:"not_before_ms,omitempty"` // earliest time of the next start
 	HardStop       bool                   `protobuf:"varint,13,opt,name=hard_stop,json=hardStop,proto3" json:"hard_stop,omitempty"`
-	Address        string                 `protobuf:"bytes,50,opt,name=address,proto3" json:"address,omitempty"`                              // the address of the cluster group
-	StorageMove    *StorageMove           `protobuf:"bytes,152,opt,name=storage_move,json=storageMove,proto3" json:"storage_move,omitempty"`  // the latest storage move
-	Cards          *Cards                 `protobuf:"bytes,170,opt,name=cards,proto3" json:"cards,omitempty"`                                 // unset: not known
-	Saving         *Saving                `protobuf:"bytes,160,opt,name=saving,proto3" json:"saving,omitempty"`                               // set while the VM's memory is written to its volume
-	Saved          *SavedState            `protobuf:"bytes,161,opt,name=saved,proto3" json:"saved,omitempty"`                                 // set while the VM has a saved state to resume from
-	NotSaved       string                 `protobuf:"bytes,162,opt,name=not_saved,json=notSaved,proto3" json:"not_saved,omitempty"`           // why the latest save or quick migration failed, or empty
+	Address        string                 `protobuf:"bytes,50,opt,name=address,proto3" json:"address,omitempty"`                             // the address of the cluster group
+	StorageMove    *StorageMove           `protobuf:"bytes,152,opt,name=storage_move,json=storageMove,proto3" json:"storage_move,omitempty"` // the latest storage move
+	Cards          *Cards                 `protobuf:"bytes,170,opt,name=cards,proto3" json:"cards,omitempty"`                                // unset: not known
+	Saving         *Saving                `protobuf:"bytes,160,opt,name=saving,proto3" json:"saving,omitempty"`                              // set while the VM's memory is written to its volume
+	Saved          *SavedState            `protobuf:"bytes,161,opt,name=saved,proto3" json:"saved,omitempty"`                                // set while the VM has a saved state to resume from
+	NotSaved       string                 `protobuf:"bytes,162,opt,name=not_saved,json=notSaved,proto3" json:"not_saved,omitempty"`          // why the latest save or quick migration failed, or empty
+	CodedNotSaved  *messagepb.Message     `protobuf:"bytes,3162,opt,name=coded_not_saved,json=codedNotSaved,proto3" json:"coded_not_saved,omitempty"`
 	Asked          uint64                 `protobuf:"varint,190,opt,name=asked,proto3" json:"asked,omitempty"`                                // the ID of the disarm period in which an administrator requested a start anyway
 	Resumed        uint64                 `protobuf:"varint,163,opt,name=resumed,proto3" json:"resumed,omitempty"`                            // the epoch in which the saved state was consumed; cleared once the VM is seen running or boots again
 	Policy         *GroupPolicy           `protobuf:"bytes,200,opt,name=policy,proto3" json:"policy,omitempty"`                               // unset: the default policy
@@ -10152,6 +10266,13 @@ func (x *Group) GetNotSaved() string {
 		return x.NotSaved
 	}
 	return ""
+}
+
+func (x *Group) GetCodedNotSaved() *messagepb.Message {
+	if x != nil {
+		return x.CodedNotSaved
+	}
+	return nil
 }
 
 func (x *Group) GetAsked() uint64 {
@@ -10410,6 +10531,7 @@ type GuestHealth struct {
 	Disk          Health                 `protobuf:"varint,2,opt,name=disk,proto3,enum=quorate.cluster.v1.Health" json:"disk,omitempty"`
 	Service       Health                 `protobuf:"varint,3,opt,name=service,proto3,enum=quorate.cluster.v1.Health" json:"service,omitempty"`
 	Detail        string                 `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"` // which check has failed, and why no action is taken
+	CodedDetail   *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_detail,json=codedDetail,proto3" json:"coded_detail,omitempty"`
 	Qemu          Health                 `protobuf:"varint,400,opt,name=qemu,proto3,enum=quorate.cluster.v1.Health" json:"qemu,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10471,6 +10593,13 @@ func (x *GuestHealth) GetDetail() string {
 		return x.Detail
 	}
 	return ""
+}
+
+func (x *GuestHealth) GetCodedDetail() *messagepb.Message {
+	if x != nil {
+		return x.CodedDetail
+	}
+	return nil
 }
 
 func (x *GuestHealth) GetQemu() Health {
@@ -10765,15 +10894,18 @@ func (x *ResourcePolicy) GetStays() bool {
 
 // ResourceStatus is the state of a resource as reported by its owner.
 type ResourceStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // a phase name from package resources
-	Detail        string                 `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
-	FailedMs      []int64                `protobuf:"varint,4,rep,packed,name=failed_ms,json=failedMs,proto3" json:"failed_ms,omitempty"` // times of the failures within the policy's period, by the owner's clock
-	Fault         string                 `protobuf:"bytes,5,opt,name=fault,proto3" json:"fault,omitempty"`                               // the reason of the last failure
-	Unstopped     string                 `protobuf:"bytes,6,opt,name=unstopped,proto3" json:"unstopped,omitempty"`                       // why the last stop failed; the resource was or will be killed
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	State          string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // a phase name from package resources
+	Detail         string                 `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
+	CodedDetail    *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_detail,json=codedDetail,proto3" json:"coded_detail,omitempty"`
+	FailedMs       []int64                `protobuf:"varint,4,rep,packed,name=failed_ms,json=failedMs,proto3" json:"failed_ms,omitempty"` // times of the failures within the policy's period, by the owner's clock
+	Fault          string                 `protobuf:"bytes,5,opt,name=fault,proto3" json:"fault,omitempty"`                               // the reason of the last failure
+	CodedFault     *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
+	Unstopped      string                 `protobuf:"bytes,6,opt,name=unstopped,proto3" json:"unstopped,omitempty"` // why the last stop failed; the resource was or will be killed
+	CodedUnstopped *messagepb.Message     `protobuf:"bytes,3006,opt,name=coded_unstopped,json=codedUnstopped,proto3" json:"coded_unstopped,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ResourceStatus) Reset() {
@@ -10827,6 +10959,13 @@ func (x *ResourceStatus) GetDetail() string {
 	return ""
 }
 
+func (x *ResourceStatus) GetCodedDetail() *messagepb.Message {
+	if x != nil {
+		return x.CodedDetail
+	}
+	return nil
+}
+
 func (x *ResourceStatus) GetFailedMs() []int64 {
 	if x != nil {
 		return x.FailedMs
@@ -10841,11 +10980,25 @@ func (x *ResourceStatus) GetFault() string {
 	return ""
 }
 
+func (x *ResourceStatus) GetCodedFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedFault
+	}
+	return nil
+}
+
 func (x *ResourceStatus) GetUnstopped() string {
 	if x != nil {
 		return x.Unstopped
 	}
 	return ""
+}
+
+func (x *ResourceStatus) GetCodedUnstopped() *messagepb.Message {
+	if x != nil {
+		return x.CodedUnstopped
+	}
+	return nil
 }
 
 // Failover records that a group moved to another node because it failed.
@@ -11918,9 +12071,10 @@ type SavedState struct {
 	Size          int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`     // bytes
 	Crc32C        uint32                 `protobuf:"varint,3,opt,name=crc32c,proto3" json:"crc32c,omitempty"` // of the whole file
 	AtMs          int64                  `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	To            uint64                 `protobuf:"varint,5,opt,name=to,proto3" json:"to,omitempty"`           // as in Saving, until the VM has arrived on the target
-	From          uint64                 `protobuf:"varint,6,opt,name=from,proto3" json:"from,omitempty"`       // the node to return to if the VM cannot resume on the target; 0: none
-	Fault         string                 `protobuf:"bytes,7,opt,name=fault,proto3" json:"fault,omitempty"`      // why the state could not be used; empty if there was no attempt since
+	To            uint64                 `protobuf:"varint,5,opt,name=to,proto3" json:"to,omitempty"`      // as in Saving, until the VM has arrived on the target
+	From          uint64                 `protobuf:"varint,6,opt,name=from,proto3" json:"from,omitempty"`  // the node to return to if the VM cannot resume on the target; 0: none
+	Fault         string                 `protobuf:"bytes,7,opt,name=fault,proto3" json:"fault,omitempty"` // why the state could not be used; empty if there was no attempt since
+	CodedFault    *messagepb.Message     `protobuf:"bytes,3007,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
 	Attempt       uint64                 `protobuf:"varint,8,opt,name=attempt,proto3" json:"attempt,omitempty"` // incremented by every report of the owner, which invalidates earlier proposals
 	By            *SavedBy               `protobuf:"bytes,9,opt,name=by,proto3" json:"by,omitempty"`
 	Move          uint64                 `protobuf:"varint,10,opt,name=move,proto3" json:"move,omitempty"`       // as in Saving
@@ -12008,6 +12162,13 @@ func (x *SavedState) GetFault() string {
 	return ""
 }
 
+func (x *SavedState) GetCodedFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedFault
+	}
+	return nil
+}
+
 func (x *SavedState) GetAttempt() uint64 {
 	if x != nil {
 		return x.Attempt
@@ -12055,6 +12216,7 @@ type Checkpoints struct {
 	Failed        uint64             `protobuf:"varint,11,opt,name=failed,proto3" json:"failed,omitempty"` // the latest request that has failed
 	FailedWhy     string             `protobuf:"bytes,12,opt,name=failed_why,json=failedWhy,proto3" json:"failed_why,omitempty"`
 	Fault         string             `protobuf:"bytes,13,opt,name=fault,proto3" json:"fault,omitempty"` // why the latest merge failed; empty if it did not fail
+	CodedFault    *messagepb.Message `protobuf:"bytes,3013,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
 	FaultMs       int64              `protobuf:"varint,14,opt,name=fault_ms,json=faultMs,proto3" json:"fault_ms,omitempty"`
 	Large         int64              `protobuf:"varint,15,opt,name=large,proto3" json:"large,omitempty"`                                  // bytes that the layers use, if a warning about their size was logged
 	PostponedMs   int64              `protobuf:"varint,1400,opt,name=postponed_ms,json=postponedMs,proto3" json:"postponed_ms,omitempty"` // when a merge was cancelled; 0: merges are not postponed
@@ -12190,6 +12352,13 @@ func (x *Checkpoints) GetFault() string {
 		return x.Fault
 	}
 	return ""
+}
+
+func (x *Checkpoints) GetCodedFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedFault
+	}
+	return nil
 }
 
 func (x *Checkpoints) GetFaultMs() int64 {
@@ -12654,9 +12823,10 @@ type StorageMove struct {
 	From          string                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"` // volume
 	To            string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`     // volume
 	Step          StorageStep            `protobuf:"varint,4,opt,name=step,proto3,enum=quorate.cluster.v1.StorageStep" json:"step,omitempty"`
-	Begun         bool                   `protobuf:"varint,5,opt,name=begun,proto3" json:"begun,omitempty"`            // a node has started copying
-	Bandwidth     uint64                 `protobuf:"varint,6,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`    // bytes per second; 0: no limit
-	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`           // why the move failed, or which files were left behind
+	Begun         bool                   `protobuf:"varint,5,opt,name=begun,proto3" json:"begun,omitempty"`         // a node has started copying
+	Bandwidth     uint64                 `protobuf:"varint,6,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"` // bytes per second; 0: no limit
+	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`        // why the move failed, or which files were left behind
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3007,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	Moved         bool                   `protobuf:"varint,8,opt,name=moved,proto3" json:"moved,omitempty"`            // the VM is on the target volume
 	Finishing     bool                   `protobuf:"varint,1400,opt,name=finishing,proto3" json:"finishing,omitempty"` // the disks are copied, and the VM's settings must not change until the switch
 	Shared        bool                   `protobuf:"varint,1401,opt,name=shared,proto3" json:"shared,omitempty"`       // backups can run beside the copy, until it is finishing
@@ -12743,6 +12913,13 @@ func (x *StorageMove) GetReason() string {
 	return ""
 }
 
+func (x *StorageMove) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
+}
+
 func (x *StorageMove) GetMoved() bool {
 	if x != nil {
 		return x.Moved
@@ -12825,6 +13002,7 @@ type GroupStatus struct {
 	Node          uint64                 `protobuf:"varint,2,opt,name=node,proto3" json:"node,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Detail        string                 `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
+	CodedDetail   *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_detail,json=codedDetail,proto3" json:"coded_detail,omitempty"`
 	AtMs          int64                  `protobuf:"varint,5,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	CpuModel      string                 `protobuf:"bytes,170,opt,name=cpu_model,json=cpuModel,proto3" json:"cpu_model,omitempty"`             // the CPU model that the VM was started with
 	CpuFrom       string                 `protobuf:"bytes,171,opt,name=cpu_from,json=cpuFrom,proto3" json:"cpu_from,omitempty"`                // "cluster" if the cluster set that model
@@ -12893,6 +13071,13 @@ func (x *GroupStatus) GetDetail() string {
 		return x.Detail
 	}
 	return ""
+}
+
+func (x *GroupStatus) GetCodedDetail() *messagepb.Message {
+	if x != nil {
+		return x.CodedDetail
+	}
+	return nil
 }
 
 func (x *GroupStatus) GetAtMs() int64 {
@@ -13193,6 +13378,7 @@ type Event struct {
 	Kind          string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`   // "node-down", "group-moved", ...
 	Subject       string                 `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"`
 	Text          string                 `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
+	CodedText     *messagepb.Message     `protobuf:"bytes,3006,opt,name=coded_text,json=codedText,proto3" json:"coded_text,omitempty"`
 	By            string                 `protobuf:"bytes,7,opt,name=by,proto3" json:"by,omitempty"`              // the requesting user; empty for an automatic action
 	Uuid          string                 `protobuf:"bytes,1480,opt,name=uuid,proto3" json:"uuid,omitempty"`       // the UUID of the VM that was added or removed; empty: unknown
 	Details       string                 `protobuf:"bytes,1900,opt,name=details,proto3" json:"details,omitempty"` // more lines for a notification; only the latest daily report has them
@@ -13272,6 +13458,13 @@ func (x *Event) GetText() string {
 	return ""
 }
 
+func (x *Event) GetCodedText() *messagepb.Message {
+	if x != nil {
+		return x.CodedText
+	}
+	return nil
+}
+
 func (x *Event) GetBy() string {
 	if x != nil {
 		return x.By
@@ -13349,6 +13542,7 @@ type Result struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Code          Code                   `protobuf:"varint,1,opt,name=code,proto3,enum=quorate.cluster.v1.Code" json:"code,omitempty"`
 	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	CodedMessage  *messagepb.Message     `protobuf:"bytes,3002,opt,name=coded_message,json=codedMessage,proto3" json:"coded_message,omitempty"`
 	Number        uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"` // the ID that was allocated, such as a node ID or a migration ID
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -13396,6 +13590,13 @@ func (x *Result) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *Result) GetCodedMessage() *messagepb.Message {
+	if x != nil {
+		return x.CodedMessage
+	}
+	return nil
 }
 
 func (x *Result) GetNumber() uint64 {
@@ -17345,6 +17546,7 @@ type BackupEnd struct {
 	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"` // the group's epoch
 	Point         *BackupPoint           `protobuf:"bytes,4,opt,name=point,proto3" json:"point,omitempty"`  // unset: the attempt created no restore point
 	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	Failed        bool                   `protobuf:"varint,6,opt,name=failed,proto3" json:"failed,omitempty"` // true if the attempt failed, false if it was interrupted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -17413,6 +17615,13 @@ func (x *BackupEnd) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *BackupEnd) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 func (x *BackupEnd) GetFailed() bool {
@@ -17602,6 +17811,7 @@ type BackupReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AfterMs       int64                  `protobuf:"varint,1,opt,name=after_ms,json=afterMs,proto3" json:"after_ms,omitempty"` // the current BackupReporting.last_ms
 	Summary       string                 `protobuf:"bytes,2,opt,name=summary,proto3" json:"summary,omitempty"`
+	CodedSummary  *messagepb.Message     `protobuf:"bytes,3002,opt,name=coded_summary,json=codedSummary,proto3" json:"coded_summary,omitempty"`
 	Details       string                 `protobuf:"bytes,3,opt,name=details,proto3" json:"details,omitempty"`
 	Troubled      bool                   `protobuf:"varint,4,opt,name=troubled,proto3" json:"troubled,omitempty"` // a VM lacks a recent or intact restore point
 	unknownFields protoimpl.UnknownFields
@@ -17650,6 +17860,13 @@ func (x *BackupReport) GetSummary() string {
 		return x.Summary
 	}
 	return ""
+}
+
+func (x *BackupReport) GetCodedSummary() *messagepb.Message {
+	if x != nil {
+		return x.CodedSummary
+	}
+	return nil
 }
 
 func (x *BackupReport) GetDetails() string {
@@ -17944,6 +18161,7 @@ type PeerHeard struct {
 	Asked         bool                   `protobuf:"varint,3,opt,name=asked,proto3" json:"asked,omitempty"`   // the status is the peer's response to a request from this cluster
 	Outage        uint64                 `protobuf:"varint,4,opt,name=outage,proto3" json:"outage,omitempty"` // Peer.unconfirmed before that request
 	Silent        string                 `protobuf:"bytes,5,opt,name=silent,proto3" json:"silent,omitempty"`
+	CodedSilent   *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_silent,json=codedSilent,proto3" json:"coded_silent,omitempty"`
 	ByPerson      bool                   `protobuf:"varint,6,opt,name=by_person,json=byPerson,proto3" json:"by_person,omitempty"`            // the peer did not respond, but an operator confirmed that it runs none of this cluster's VMs
 	MachineTypes  []string               `protobuf:"bytes,7,rep,name=machine_types,json=machineTypes,proto3" json:"machine_types,omitempty"` // as in Peer
 	unknownFields protoimpl.UnknownFields
@@ -18013,6 +18231,13 @@ func (x *PeerHeard) GetSilent() string {
 		return x.Silent
 	}
 	return ""
+}
+
+func (x *PeerHeard) GetCodedSilent() *messagepb.Message {
+	if x != nil {
+		return x.CodedSilent
+	}
+	return nil
 }
 
 func (x *PeerHeard) GetByPerson() bool {
@@ -18358,6 +18583,7 @@ type ReplicaLeave struct {
 	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
 	Done          bool                   `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
 	Cancel        string                 `protobuf:"bytes,3,opt,name=cancel,proto3" json:"cancel,omitempty"`
+	CodedCancel   *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_cancel,json=codedCancel,proto3" json:"coded_cancel,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18411,6 +18637,13 @@ func (x *ReplicaLeave) GetCancel() string {
 		return x.Cancel
 	}
 	return ""
+}
+
+func (x *ReplicaLeave) GetCodedCancel() *messagepb.Message {
+	if x != nil {
+		return x.CodedCancel
+	}
+	return nil
 }
 
 type ReplicaTake struct {
@@ -19019,6 +19252,7 @@ type NodeDown struct {
 	Epoch       uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Fencer      uint64                 `protobuf:"varint,3,opt,name=fencer,proto3" json:"fencer,omitempty"`
 	Reason      string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	SaidStopped bool                   `protobuf:"varint,5,opt,name=said_stopped,json=saidStopped,proto3" json:"said_stopped,omitempty"`
 	SilentMs    int64                  `protobuf:"varint,210,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"` // how long the leader had not heard from the node
 	LedMs       int64                  `protobuf:"varint,211,opt,name=led_ms,json=ledMs,proto3" json:"led_ms,omitempty"`          // how long the leader had been leader
@@ -19085,6 +19319,13 @@ func (x *NodeDown) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *NodeDown) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 func (x *NodeDown) GetSaidStopped() bool {
@@ -19241,6 +19482,7 @@ type PowerCut struct {
 	Node          uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19296,12 +19538,20 @@ func (x *PowerCut) GetReason() string {
 	return ""
 }
 
+func (x *PowerCut) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
+}
+
 // PowerFailed records that an attempt to switch a node off or on has failed.
 type PowerFailed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Why           string                 `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19355,6 +19605,13 @@ func (x *PowerFailed) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *PowerFailed) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
 }
 
 // PowerRestored says that a node was switched on again.
@@ -20001,6 +20258,7 @@ type VolumeAssign struct {
 	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // the volume's current epoch
 	To            uint64                 `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -20061,6 +20319,13 @@ func (x *VolumeAssign) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *VolumeAssign) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 type VolumeReport struct {
@@ -20185,6 +20450,7 @@ type VolumeMove struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	To            uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"` // the volume's current epoch; 0: any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -20239,6 +20505,13 @@ func (x *VolumeMove) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *VolumeMove) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 func (x *VolumeMove) GetEpoch() uint64 {
@@ -21003,6 +21276,7 @@ type GroupAnswer struct {
 	Act           WatchAct               `protobuf:"varint,3,opt,name=act,proto3,enum=quorate.cluster.v1.WatchAct" json:"act,omitempty"`
 	To            uint64                 `protobuf:"varint,4,opt,name=to,proto3" json:"to,omitempty"` // the target node
 	Why           string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21070,6 +21344,13 @@ func (x *GroupAnswer) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *GroupAnswer) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
 }
 
 // AffinitySet creates a rule, or replaces the rule with that name.
@@ -21486,6 +21767,7 @@ type UpdateEnd struct {
 	Node          uint64                 `protobuf:"varint,2,opt,name=node,proto3" json:"node,omitempty"`
 	Step          UpdateStep             `protobuf:"varint,3,opt,name=step,proto3,enum=quorate.cluster.v1.UpdateStep" json:"step,omitempty"`
 	Why           string                 `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21546,6 +21828,13 @@ func (x *UpdateEnd) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *UpdateEnd) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
 }
 
 // UpdateResume resumes a stopped update at the node where it stopped.
@@ -21671,6 +21960,7 @@ type UpdateRan struct {
 	Exit          int32                  `protobuf:"varint,4,opt,name=exit,proto3" json:"exit,omitempty"`
 	Output        string                 `protobuf:"bytes,5,opt,name=output,proto3" json:"output,omitempty"`
 	Fault         string                 `protobuf:"bytes,6,opt,name=fault,proto3" json:"fault,omitempty"` // why the command's exit status is unknown
+	CodedFault    *messagepb.Message     `protobuf:"bytes,3006,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21745,6 +22035,13 @@ func (x *UpdateRan) GetFault() string {
 		return x.Fault
 	}
 	return ""
+}
+
+func (x *UpdateRan) GetCodedFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedFault
+	}
+	return nil
 }
 
 // RoomReport is the leader's report of the node failures for which capacity is lacking.
@@ -21942,6 +22239,7 @@ type GroupAssign struct {
 	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // the group's current epoch
 	To            uint64                 `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22002,6 +22300,13 @@ func (x *GroupAssign) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *GroupAssign) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 type GroupReport struct {
@@ -22233,6 +22538,7 @@ type GroupSaveEnd struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22286,6 +22592,13 @@ func (x *GroupSaveEnd) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *GroupSaveEnd) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 // GroupResume consumes a saved state. The proposer has a process that has loaded it, and that may run after
@@ -22917,6 +23230,7 @@ type CheckpointsEnd struct {
 	Settled       uint64                 `protobuf:"varint,4,opt,name=settled,proto3" json:"settled,omitempty"` // the revision that the VM's directory has; 0: unknown
 	Request       uint64                 `protobuf:"varint,5,opt,name=request,proto3" json:"request,omitempty"` // the request that has failed; 0: none
 	Fault         string                 `protobuf:"bytes,6,opt,name=fault,proto3" json:"fault,omitempty"`      // the error of the request, or else of the operation
+	CodedFault    *messagepb.Message     `protobuf:"bytes,3006,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22991,6 +23305,13 @@ func (x *CheckpointsEnd) GetFault() string {
 		return x.Fault
 	}
 	return ""
+}
+
+func (x *CheckpointsEnd) GetCodedFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedFault
+	}
+	return nil
 }
 
 // CheckpointsAdopt imports the checkpoints in a VM's directory if they are newer: after the VM was added
@@ -23352,7 +23673,8 @@ type FillProgress struct {
 	Done          int64                  `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`         // bytes of data
 	Total         int64                  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
 	Complete      bool                   `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`
-	Fault         string                 `protobuf:"bytes,5,opt,name=fault,proto3" json:"fault,omitempty"`      // why the copy cannot continue now
+	Fault         string                 `protobuf:"bytes,5,opt,name=fault,proto3" json:"fault,omitempty"` // why the copy cannot continue now
+	CodedFault    *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
 	Damaged       bool                   `protobuf:"varint,6,opt,name=damaged,proto3" json:"damaged,omitempty"` // the fault is damage of the restore point
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -23421,6 +23743,13 @@ func (x *FillProgress) GetFault() string {
 		return x.Fault
 	}
 	return ""
+}
+
+func (x *FillProgress) GetCodedFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedFault
+	}
+	return nil
 }
 
 func (x *FillProgress) GetDamaged() bool {
@@ -23619,6 +23948,7 @@ type GroupMove struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	To            uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
 	Reason        string                 `protobuf:"bytes,2000,opt,name=reason,proto3" json:"reason,omitempty"` // empty: an administrator has requested the move
+	CodedReason   *messagepb.Message     `protobuf:"bytes,5000,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -23674,6 +24004,13 @@ func (x *GroupMove) GetReason() string {
 	return ""
 }
 
+func (x *GroupMove) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
+}
+
 type MigrationStart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -23683,7 +24020,8 @@ type MigrationStart struct {
 	Drain         bool                   `protobuf:"varint,190,opt,name=drain,proto3" json:"drain,omitempty"`
 	Failback      bool                   `protobuf:"varint,200,opt,name=failback,proto3" json:"failback,omitempty"` // the migration is a failback under the group's policy
 	Balance       string                 `protobuf:"bytes,240,opt,name=balance,proto3" json:"balance,omitempty"`    // the load-balancing reason; empty for other migrations
-	Follow        string                 `protobuf:"bytes,350,opt,name=follow,proto3" json:"follow,omitempty"`      // the affinity rule that causes the migration; empty: none
+	CodedBalance  *messagepb.Message     `protobuf:"bytes,3240,opt,name=coded_balance,json=codedBalance,proto3" json:"coded_balance,omitempty"`
+	Follow        string                 `protobuf:"bytes,350,opt,name=follow,proto3" json:"follow,omitempty"` // the affinity rule that causes the migration; empty: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -23765,6 +24103,13 @@ func (x *MigrationStart) GetBalance() string {
 		return x.Balance
 	}
 	return ""
+}
+
+func (x *MigrationStart) GetCodedBalance() *messagepb.Message {
+	if x != nil {
+		return x.CodedBalance
+	}
+	return nil
 }
 
 func (x *MigrationStart) GetFollow() string {
@@ -24064,6 +24409,7 @@ type StorageMoveFail struct {
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -24117,6 +24463,13 @@ func (x *StorageMoveFail) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *StorageMoveFail) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 type StorageMoveEnd struct {
@@ -24244,6 +24597,7 @@ type MigrationEnd struct {
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	YieldsTo      uint64                 `protobuf:"varint,1500,opt,name=yields_to,json=yieldsTo,proto3" json:"yields_to,omitempty"` // only the copy has ended, and the migration returns to the queue until this backup job is done
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -24300,6 +24654,13 @@ func (x *MigrationEnd) GetReason() string {
 	return ""
 }
 
+func (x *MigrationEnd) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
+}
+
 func (x *MigrationEnd) GetYieldsTo() uint64 {
 	if x != nil {
 		return x.YieldsTo
@@ -24311,6 +24672,7 @@ type MigrationCancel struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3002,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -24359,12 +24721,20 @@ func (x *MigrationCancel) GetReason() string {
 	return ""
 }
 
+func (x *MigrationCancel) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
+}
+
 type Note struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Level         string                 `protobuf:"bytes,1,opt,name=level,proto3" json:"level,omitempty"`
 	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	Subject       string                 `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
 	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	CodedText     *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_text,json=codedText,proto3" json:"coded_text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -24425,6 +24795,13 @@ func (x *Note) GetText() string {
 		return x.Text
 	}
 	return ""
+}
+
+func (x *Note) GetCodedText() *messagepb.Message {
+	if x != nil {
+		return x.CodedText
+	}
+	return nil
 }
 
 type NetworkSet struct {
@@ -25289,6 +25666,7 @@ type DrainWaits struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
 	Why           string                 `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3002,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -25335,6 +25713,13 @@ func (x *DrainWaits) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *DrainWaits) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
 }
 
 // NodeReturned records that the failback to a node after its drain has ended.
@@ -25547,6 +25932,7 @@ type NodeHeld struct {
 	Node          uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -25600,6 +25986,13 @@ func (x *NodeHeld) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *NodeHeld) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 // TrashSet sets how long the trash of every volume keeps an entry.
@@ -26250,7 +26643,7 @@ var File_cluster_clusterpb_cluster_proto protoreflect.FileDescriptor
 
 const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\x1a\x1cinternal/fieldpb/field.proto\"\xac\x1f\n" +
+	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\x1a\x1cinternal/fieldpb/field.proto\x1a(internal/message/messagepb/message.proto\"\xac\x1f\n" +
 	"\x05State\x125\n" +
 	"\acluster\x18\x01 \x01(\v2\x1b.quorate.cluster.v1.ClusterR\acluster\x12:\n" +
 	"\x05nodes\x18\x02 \x03(\v2$.quorate.cluster.v1.State.NodesEntryR\x05nodes\x122\n" +
@@ -26359,13 +26752,14 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2!.quorate.cluster.v1.UserDirectoryR\x05value:\x028\x01\x1a]\n" +
 	"\rSessionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
-	"\x05value\x18\x02 \x01(\v2 .quorate.cluster.v1.UserSessionsR\x05value:\x028\x01\"\xa7\x04\n" +
+	"\x05value\x18\x02 \x01(\v2 .quorate.cluster.v1.UserSessionsR\x05value:\x028\x01\"\x9f\x05\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12;\n" +
 	"\toperation\x18\x02 \x01(\x0e2\x1d.quorate.cluster.v1.OperationR\toperation\x12\x18\n" +
 	"\amachine\x18\x03 \x01(\tR\amachine\x12\x19\n" +
 	"\bnew_name\x18\x04 \x01(\tR\anewName\x12\x16\n" +
-	"\x06detail\x18\x05 \x01(\tR\x06detail\x12\x0e\n" +
+	"\x06detail\x18\x05 \x01(\tR\x06detail\x12:\n" +
+	"\fcoded_detail\x18\xbd\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedDetail\x12\x0e\n" +
 	"\x02by\x18\x06 \x01(\tR\x02by\x12\x19\n" +
 	"\bbegun_ms\x18\a \x01(\x03R\abegunMs\x12\x12\n" +
 	"\x04node\x18\b \x01(\x04R\x04node\x12\x10\n" +
@@ -26375,7 +26769,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05total\x18\v \x01(\x03R\x05total\x12!\n" +
 	"\fcancelled_by\x18\f \x01(\tR\vcancelledBy\x129\n" +
 	"\aoutcome\x18\r \x01(\x0e2\x1f.quorate.cluster.v1.TaskOutcomeR\aoutcome\x12\x16\n" +
-	"\x06reason\x18\x0e \x01(\tR\x06reason\x12\x19\n" +
+	"\x06reason\x18\x0e \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xc6\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\x12\x19\n" +
 	"\bended_ms\x18\x0f \x01(\x03R\aendedMs\x12\x1d\n" +
 	"\n" +
 	"node_epoch\x18\x10 \x01(\x04R\tnodeEpoch\x12\x18\n" +
@@ -26463,13 +26858,15 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x12BackupVerification\x12\x19\n" +
 	"\bevery_ms\x18\x01 \x01(\x03R\aeveryMs\x12\x12\n" +
 	"\x04boot\x18\x02 \x01(\bR\x04boot\x12!\n" +
-	"\fconsole_text\x18\x03 \x01(\tR\vconsoleText\"\x81\x01\n" +
+	"\fconsole_text\x18\x03 \x01(\tR\vconsoleText\"\xbb\x01\n" +
 	"\vBackupCheck\x12\x14\n" +
 	"\x05point\x18\x01 \x01(\tR\x05point\x12\x19\n" +
 	"\bpoint_ms\x18\x02 \x01(\x03R\apointMs\x12\x13\n" +
 	"\x05at_ms\x18\x03 \x01(\x03R\x04atMs\x12\x16\n" +
 	"\x06booted\x18\x04 \x01(\bR\x06booted\x12\x14\n" +
-	"\x05fault\x18\x05 \x01(\tR\x05fault\"V\n" +
+	"\x05fault\x18\x05 \x01(\tR\x05fault\x128\n" +
+	"\vcoded_fault\x18\xbd\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\n" +
+	"codedFault\"V\n" +
 	"\x0fBackupReporting\x12\x16\n" +
 	"\x06minute\x18\x01 \x01(\rR\x06minute\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x17\n" +
@@ -26499,7 +26896,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aZ\n" +
 	"\vChecksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x125\n" +
-	"\x05value\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.BackupCheckR\x05value:\x028\x01\"\xd3\x03\n" +
+	"\x05value\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.BackupCheckR\x05value:\x028\x01\"\x8f\x04\n" +
 	"\tBackupJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x16\n" +
@@ -26509,27 +26906,29 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\battempts\x18\x06 \x01(\rR\battempts\x12\x1a\n" +
 	"\bfailures\x18\a \x01(\rR\bfailures\x12\"\n" +
 	"\rnot_before_ms\x18\b \x01(\x03R\vnotBeforeMs\x12\x16\n" +
-	"\x06reason\x18\t \x01(\tR\x06reason\x12\x12\n" +
+	"\x06reason\x18\t \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xc1\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\x12\x12\n" +
 	"\x04node\x18\n" +
 	" \x01(\x04R\x04node\x12\x19\n" +
 	"\bbegun_ms\x18\v \x01(\x03R\abegunMs\x12;\n" +
 	"\aoutcome\x18\f \x01(\x0e2!.quorate.cluster.v1.BackupOutcomeR\aoutcome\x12\x19\n" +
 	"\bended_ms\x18\r \x01(\x03R\aendedMs\x125\n" +
 	"\x05point\x18\x0e \x01(\v2\x1f.quorate.cluster.v1.BackupPointR\x05point\x12\x19\n" +
-	"\bpoint_id\x18\x0f \x01(\tR\apointId\"\x93\x01\n" +
+	"\bpoint_id\x18\x0f \x01(\tR\apointId\"\xd9\x01\n" +
 	"\rBackupAttempt\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\x04R\x03job\x12\x16\n" +
 	"\x06target\x18\x03 \x01(\tR\x06target\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\x10\n" +
 	"\x03off\x18\x05 \x01(\bR\x03off\x12 \n" +
-	"\vinterrupted\x18\x06 \x01(\tR\vinterrupted\"r\n" +
+	"\vinterrupted\x18\x06 \x01(\tR\vinterrupted\x12D\n" +
+	"\x11coded_interrupted\x18\xbe\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\x10codedInterrupted\"r\n" +
 	"\vBackupPoint\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x16\n" +
 	"\x06stored\x18\x03 \x01(\x03R\x06stored\x12\x12\n" +
 	"\x04full\x18\x04 \x01(\bR\x04full\x12\x12\n" +
-	"\x04note\x18\x05 \x01(\tR\x04note\"\xb7\x02\n" +
+	"\x04note\x18\x05 \x01(\tR\x04note\"\xf3\x02\n" +
 	"\x04Peer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1d\n" +
@@ -26539,7 +26938,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06volume\x18\x06 \x01(\tR\x06volume\x12\x1c\n" +
 	"\tbandwidth\x18\a \x01(\x04R\tbandwidth\x12 \n" +
 	"\vunconfirmed\x18\b \x01(\x04R\vunconfirmed\x12\x16\n" +
-	"\x06silent\x18\t \x01(\tR\x06silent\x12\x1b\n" +
+	"\x06silent\x18\t \x01(\tR\x06silent\x12:\n" +
+	"\fcoded_silent\x18\xc1\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedSilent\x12\x1b\n" +
 	"\tsilent_ms\x18\n" +
 	" \x01(\x03R\bsilentMs\x12)\n" +
 	"\rmachine_types\x18\v \x03(\tB\x04\x88\xb5\x18\x11R\fmachineTypes\"s\n" +
@@ -26551,7 +26951,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05Alive\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
-	"\aoutages\x18\x03 \x01(\x04R\aoutages\"\xee\x04\n" +
+	"\aoutages\x18\x03 \x01(\x04R\aoutages\"\xa8\x05\n" +
 	"\aReplica\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x12\n" +
 	"\x04peer\x18\x02 \x01(\tR\x04peer\x123\n" +
@@ -26565,7 +26965,9 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05point\x18\b \x01(\v2\x1f.quorate.cluster.v1.BackupPointR\x05point\x12\x10\n" +
 	"\x03off\x18\t \x01(\bR\x03off\x12\x14\n" +
 	"\x05fault\x18\n" +
-	" \x01(\tR\x05fault\x12\x12\n" +
+	" \x01(\tR\x05fault\x128\n" +
+	"\vcoded_fault\x18\xc2\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\n" +
+	"codedFault\x12\x12\n" +
 	"\x04late\x18\v \x01(\bR\x04late\x12\x15\n" +
 	"\x06due_ms\x18\f \x01(\x03R\x05dueMs\x12\x10\n" +
 	"\x03job\x18\r \x01(\x04R\x03job\x12\x14\n" +
@@ -26589,13 +26991,14 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\tscheduled\x18\x8c\v \x01(\bB\x04\x88\xb5\x18\x10R\tscheduled\",\n" +
 	"\x05Stamp\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x0e\n" +
-	"\x02by\x18\x02 \x01(\x04R\x02by\"\xb1\x03\n" +
+	"\x02by\x18\x02 \x01(\x04R\x02by\"\xed\x03\n" +
 	"\x0eFailoverRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x04R\x04node\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x1b\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xbd\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\x12\x1b\n" +
 	"\tsilent_ms\x18\x06 \x01(\x03R\bsilentMs\x12\x15\n" +
 	"\x06led_ms\x18\a \x01(\x03R\x05ledMs\x12/\n" +
 	"\x05found\x18\b \x01(\v2\x19.quorate.cluster.v1.StampR\x05found\x126\n" +
@@ -26797,12 +27200,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"revoked_ms\x18\a \x01(\x03B\x04\x88\xb5\x18\fR\trevokedMs\x128\n" +
 	"\x06grants\x18\xd6\r \x03(\v2\x19.quorate.cluster.v1.GrantB\x04\x88\xb5\x18\x10R\x06grants\x12*\n" +
-	"\raccount_stamp\x18\xd7\r \x01(\fB\x04\x88\xb5\x18\x10R\faccountStamp\"\xf5\x02\n" +
+	"\raccount_stamp\x18\xd7\r \x01(\fB\x04\x88\xb5\x18\x10R\faccountStamp\"\xab\x03\n" +
 	"\x06Update\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\acommand\x18\x02 \x01(\tR\acommand\x125\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x1f.quorate.cluster.v1.UpdateStateR\x05state\x12\x10\n" +
-	"\x03why\x18\x04 \x01(\tR\x03why\x12\x19\n" +
+	"\x03why\x18\x04 \x01(\tR\x03why\x124\n" +
+	"\tcoded_why\x18\xbc\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\bcodedWhy\x12\x19\n" +
 	"\bsince_ms\x18\x05 \x01(\x03R\asinceMs\x12\x19\n" +
 	"\bended_ms\x18\x06 \x01(\x03R\aendedMs\x124\n" +
 	"\x05force\x18\a \x01(\x0e2\x1e.quorate.cluster.v1.DrainForceR\x05force\x12\x1a\n" +
@@ -26936,7 +27340,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"R\ttimeoutMs\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xea\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa4\x04\n" +
 	"\x05Drain\x12\x19\n" +
 	"\bsince_ms\x18\x01 \x01(\x03R\asinceMs\x12\x17\n" +
 	"\adone_ms\x18\x02 \x01(\x03R\x06doneMs\x12\x10\n" +
@@ -26949,16 +27353,19 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\faway_volumes\x18\t \x03(\tR\vawayVolumes\x12\x12\n" +
 	"\x04held\x18\n" +
 	" \x03(\tR\x04held\x12\x14\n" +
-	"\x05waits\x18\v \x01(\tR\x05waits\x12C\n" +
+	"\x05waits\x18\v \x01(\tR\x05waits\x128\n" +
+	"\vcoded_waits\x18\xc3\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\n" +
+	"codedWaits\x12C\n" +
 	"\bsetbacks\x18\f \x03(\v2'.quorate.cluster.v1.Drain.SetbacksEntryR\bsetbacks\x12\x1a\n" +
 	"\x05stops\x18\r \x01(\bB\x04\x88\xb5\x18\x10R\x05stops\x1aX\n" +
 	"\rSetbacksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.quorate.cluster.v1.SetbackR\x05value:\x028\x01\"A\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.quorate.cluster.v1.SetbackR\x05value:\x028\x01\"w\n" +
 	"\aSetback\x12\x14\n" +
 	"\x05times\x18\x01 \x01(\rR\x05times\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x10\n" +
-	"\x03why\x18\x03 \x01(\tR\x03why\"\xfb\x01\n" +
+	"\x03why\x18\x03 \x01(\tR\x03why\x124\n" +
+	"\tcoded_why\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\bcodedWhy\"\xfb\x01\n" +
 	"\tReturning\x12\x19\n" +
 	"\bsince_ms\x18\x01 \x01(\x03R\asinceMs\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x18\n" +
@@ -27051,11 +27458,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x03 \x01(\rR\n" +
 	"generation\x12\x13\n" +
-	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\"\xc5\x02\n" +
+	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\"\x81\x03\n" +
 	"\x05Fence\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06fencer\x18\x02 \x01(\x04R\x06fencer\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x19\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\x12\x19\n" +
 	"\bsince_ms\x18\x04 \x01(\x03R\asinceMs\x12\x14\n" +
 	"\x05disks\x18\x05 \x03(\tR\x05disks\x121\n" +
 	"\x06proofs\x18\x06 \x03(\v2\x19.quorate.cluster.v1.ProofR\x06proofs\x12\x17\n" +
@@ -27066,14 +27474,15 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"cut_failed\x18\xae\x02 \x01(\tR\tcutFailed\x12\x1f\n" +
 	"\aplanned\x18\x94\n" +
-	" \x01(\bB\x04\x88\xb5\x18\x10R\aplanned\"\xf4\x02\n" +
+	" \x01(\bB\x04\x88\xb5\x18\x10R\aplanned\"\xaa\x03\n" +
 	"\x06Quorum\x122\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x1e.quorate.cluster.v1.QuorumModeR\x04mode\x12!\n" +
 	"\fwitness_disk\x18\x02 \x01(\tR\vwitnessDisk\x12#\n" +
 	"\rwitness_voter\x18\x03 \x01(\x04R\fwitnessVoter\x12!\n" +
 	"\fwitness_host\x18\x04 \x01(\x04R\vwitnessHost\x12-\n" +
 	"\x12witness_generation\x18\x05 \x01(\x04R\x11witnessGeneration\x12\x10\n" +
-	"\x03why\x18\x06 \x01(\tR\x03why\x12\x1f\n" +
+	"\x03why\x18\x06 \x01(\tR\x03why\x124\n" +
+	"\tcoded_why\x18\xbe\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\bcodedWhy\x12\x1f\n" +
 	"\vformer_disk\x18\x1e \x01(\tR\n" +
 	"formerDisk\x12!\n" +
 	"\fformer_voter\x18\x1f \x01(\x04R\vformerVoter\x12#\n" +
@@ -27137,10 +27546,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05fault\x18\x03 \x01(\tR\x05fault\"3\n" +
 	"\aLeftKey\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\xef\x01\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\xab\x02\n" +
 	"\fVolumeStatus\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xba\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\x12\x1d\n" +
 	"\n" +
 	"node_epoch\x18\x03 \x01(\x04R\tnodeEpoch\x123\n" +
 	"\x06pauses\x18\x82\x01 \x01(\v2\x1a.quorate.cluster.v1.PausesR\x06pauses\x124\n" +
@@ -27154,7 +27564,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06counts\x18\x01 \x03(\rR\x06counts\x12\x17\n" +
 	"\alast_ms\x18\x02 \x01(\x03R\x06lastMs\x12\x1d\n" +
 	"\n" +
-	"longest_ms\x18\x03 \x01(\x03R\tlongestMs\"\xcb\r\n" +
+	"longest_ms\x18\x03 \x01(\x03R\tlongestMs\"\x8c\x0e\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x16\n" +
@@ -27176,7 +27586,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05cards\x18\xaa\x01 \x01(\v2\x19.quorate.cluster.v1.CardsR\x05cards\x123\n" +
 	"\x06saving\x18\xa0\x01 \x01(\v2\x1a.quorate.cluster.v1.SavingR\x06saving\x125\n" +
 	"\x05saved\x18\xa1\x01 \x01(\v2\x1e.quorate.cluster.v1.SavedStateR\x05saved\x12\x1c\n" +
-	"\tnot_saved\x18\xa2\x01 \x01(\tR\bnotSaved\x12\x15\n" +
+	"\tnot_saved\x18\xa2\x01 \x01(\tR\bnotSaved\x12?\n" +
+	"\x0fcoded_not_saved\x18\xda\x18 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\rcodedNotSaved\x12\x15\n" +
 	"\x05asked\x18\xbe\x01 \x01(\x04R\x05asked\x12\x19\n" +
 	"\aresumed\x18\xa3\x01 \x01(\x04R\aresumed\x128\n" +
 	"\x06policy\x18\xc8\x01 \x01(\v2\x1f.quorate.cluster.v1.GroupPolicyR\x06policy\x12;\n" +
@@ -27208,12 +27619,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x03act\x18\x05 \x01(\x0e2\x1c.quorate.cluster.v1.WatchActR\x03act\x12\x19\n" +
 	"\bmax_acts\x18\x06 \x01(\rR\amaxActs\x12\x1b\n" +
 	"\tperiod_ms\x18\a \x01(\x03R\bperiodMs\x12\x13\n" +
-	"\x04qemu\x18\x90\x03 \x01(\bR\x04qemu\"\xee\x01\n" +
+	"\x04qemu\x18\x90\x03 \x01(\bR\x04qemu\"\xaa\x02\n" +
 	"\vGuestHealth\x120\n" +
 	"\x05agent\x18\x01 \x01(\x0e2\x1a.quorate.cluster.v1.HealthR\x05agent\x12.\n" +
 	"\x04disk\x18\x02 \x01(\x0e2\x1a.quorate.cluster.v1.HealthR\x04disk\x124\n" +
 	"\aservice\x18\x03 \x01(\x0e2\x1a.quorate.cluster.v1.HealthR\aservice\x12\x16\n" +
-	"\x06detail\x18\x04 \x01(\tR\x06detail\x12/\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detail\x12:\n" +
+	"\fcoded_detail\x18\xbc\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedDetail\x12/\n" +
 	"\x04qemu\x18\x90\x03 \x01(\x0e2\x1a.quorate.cluster.v1.HealthR\x04qemu\"h\n" +
 	"\vWatchAnswer\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12.\n" +
@@ -27241,14 +27653,18 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x11restart_period_ms\x18\x06 \x01(\x03B\n" +
 	"\x9a\xb5\x18\x06periodR\x0frestartPeriodMs\x123\n" +
 	"\x10restart_delay_ms\x18\a \x01(\x03B\t\x9a\xb5\x18\x05delayR\x0erestartDelayMs\x12\x1f\n" +
-	"\x05stays\x18\b \x01(\bB\t\x9a\xb5\x18\x05staysR\x05stays\"\xa3\x01\n" +
+	"\x05stays\x18\b \x01(\bB\t\x9a\xb5\x18\x05staysR\x05stays\"\xdb\x02\n" +
 	"\x0eResourceStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
-	"\x06detail\x18\x03 \x01(\tR\x06detail\x12\x1b\n" +
+	"\x06detail\x18\x03 \x01(\tR\x06detail\x12:\n" +
+	"\fcoded_detail\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedDetail\x12\x1b\n" +
 	"\tfailed_ms\x18\x04 \x03(\x03R\bfailedMs\x12\x14\n" +
-	"\x05fault\x18\x05 \x01(\tR\x05fault\x12\x1c\n" +
-	"\tunstopped\x18\x06 \x01(\tR\tunstopped\"3\n" +
+	"\x05fault\x18\x05 \x01(\tR\x05fault\x128\n" +
+	"\vcoded_fault\x18\xbd\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\n" +
+	"codedFault\x12\x1c\n" +
+	"\tunstopped\x18\x06 \x01(\tR\tunstopped\x12@\n" +
+	"\x0fcoded_unstopped\x18\xbe\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\x0ecodedUnstopped\"3\n" +
 	"\bFailover\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\"\x99\x05\n" +
@@ -27328,7 +27744,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x10ShutdownNodeBack\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x04R\x04node\"\x10\n" +
-	"\x0eShutdownCancel\"\x91\x02\n" +
+	"\x0eShutdownCancel\"\xcb\x02\n" +
 	"\n" +
 	"SavedState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
@@ -27337,12 +27753,14 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\x12\x0e\n" +
 	"\x02to\x18\x05 \x01(\x04R\x02to\x12\x12\n" +
 	"\x04from\x18\x06 \x01(\x04R\x04from\x12\x14\n" +
-	"\x05fault\x18\a \x01(\tR\x05fault\x12\x18\n" +
+	"\x05fault\x18\a \x01(\tR\x05fault\x128\n" +
+	"\vcoded_fault\x18\xbf\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\n" +
+	"codedFault\x12\x18\n" +
 	"\aattempt\x18\b \x01(\x04R\aattempt\x12+\n" +
 	"\x02by\x18\t \x01(\v2\x1b.quorate.cluster.v1.SavedByR\x02by\x12\x12\n" +
 	"\x04move\x18\n" +
 	" \x01(\x04R\x04move\x12\x1d\n" +
-	"\x06revert\x18\xe8\a \x01(\x04B\x04\x88\xb5\x18\rR\x06revert\"\xbb\x05\n" +
+	"\x06revert\x18\xe8\a \x01(\x04B\x04\x88\xb5\x18\rR\x06revert\"\xf5\x05\n" +
 	"\vCheckpoints\x122\n" +
 	"\x04list\x18\x01 \x03(\v2\x1e.quorate.cluster.v1.CheckpointR\x04list\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\x04R\acurrent\x12\x10\n" +
@@ -27359,7 +27777,9 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06failed\x18\v \x01(\x04R\x06failed\x12\x1d\n" +
 	"\n" +
 	"failed_why\x18\f \x01(\tR\tfailedWhy\x12\x14\n" +
-	"\x05fault\x18\r \x01(\tR\x05fault\x12\x19\n" +
+	"\x05fault\x18\r \x01(\tR\x05fault\x128\n" +
+	"\vcoded_fault\x18\xc5\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\n" +
+	"codedFault\x12\x19\n" +
 	"\bfault_ms\x18\x0e \x01(\x03R\afaultMs\x12\x14\n" +
 	"\x05large\x18\x0f \x01(\x03R\x05large\x12(\n" +
 	"\fpostponed_ms\x18\xf8\n" +
@@ -27409,7 +27829,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\vcpu_missing\x18\n" +
 	" \x03(\tR\n" +
 	"cpuMissing\x12!\n" +
-	"\fcpu_features\x18\v \x03(\tR\vcpuFeatures\"\x9c\x02\n" +
+	"\fcpu_features\x18\v \x03(\tR\vcpuFeatures\"\xd8\x02\n" +
 	"\vStorageMove\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
@@ -27417,7 +27837,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04step\x18\x04 \x01(\x0e2\x1f.quorate.cluster.v1.StorageStepR\x04step\x12\x14\n" +
 	"\x05begun\x18\x05 \x01(\bR\x05begun\x12\x1c\n" +
 	"\tbandwidth\x18\x06 \x01(\x04R\tbandwidth\x12\x16\n" +
-	"\x06reason\x18\a \x01(\tR\x06reason\x12\x14\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xbf\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\x12\x14\n" +
 	"\x05moved\x18\b \x01(\bR\x05moved\x12#\n" +
 	"\tfinishing\x18\xf8\n" +
 	" \x01(\bB\x04\x88\xb5\x18\x10R\tfinishing\x12\x1d\n" +
@@ -27425,12 +27846,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	" \x01(\bB\x04\x88\xb5\x18\x10R\x06shared\"F\n" +
 	"\x05Cards\x12\x1a\n" +
 	"\bnetworks\x18\x01 \x03(\tR\bnetworks\x12!\n" +
-	"\bhardware\x18\xd0\x05 \x03(\tB\x04\x90\xb5\x18\x01R\bhardware\"\x82\x04\n" +
+	"\bhardware\x18\xd0\x05 \x03(\tB\x04\x90\xb5\x18\x01R\bhardware\"\xbe\x04\n" +
 	"\vGroupStatus\x124\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1e.quorate.cluster.v1.GroupStateR\x05state\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x04R\x04node\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x16\n" +
-	"\x06detail\x18\x04 \x01(\tR\x06detail\x12\x13\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detail\x12:\n" +
+	"\fcoded_detail\x18\xbc\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedDetail\x12\x13\n" +
 	"\x05at_ms\x18\x05 \x01(\x03R\x04atMs\x12\x1c\n" +
 	"\tcpu_model\x18\xaa\x01 \x01(\tR\bcpuModel\x12\x1a\n" +
 	"\bcpu_from\x18\xab\x01 \x01(\tR\acpuFrom\x120\n" +
@@ -27463,23 +27885,26 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bfailback\x18\xc8\x01 \x01(\bR\bfailback\x12 \n" +
 	"\bbegun_ms\x18\xdc\v \x01(\x03B\x04\x88\xb5\x18\x10R\abegunMs\x12$\n" +
 	"\n" +
-	"yielded_to\x18\xdd\v \x01(\x04B\x04\x88\xb5\x18\x10R\tyieldedToJ\x04\b\x05\x10\x06J\x04\b\x06\x10\a\"\xd0\x01\n" +
+	"yielded_to\x18\xdd\v \x01(\x04B\x04\x88\xb5\x18\x10R\tyieldedToJ\x04\b\x05\x10\x06J\x04\b\x06\x10\a\"\x88\x02\n" +
 	"\x05Event\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x14\n" +
 	"\x05level\x18\x03 \x01(\tR\x05level\x12\x12\n" +
 	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x18\n" +
 	"\asubject\x18\x05 \x01(\tR\asubject\x12\x12\n" +
-	"\x04text\x18\x06 \x01(\tR\x04text\x12\x0e\n" +
+	"\x04text\x18\x06 \x01(\tR\x04text\x126\n" +
+	"\n" +
+	"coded_text\x18\xbe\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\tcodedText\x12\x0e\n" +
 	"\x02by\x18\a \x01(\tR\x02by\x12\x19\n" +
 	"\x04uuid\x18\xc8\v \x01(\tB\x04\x88\xb5\x18\x10R\x04uuid\x12\x1f\n" +
 	"\adetails\x18\xec\x0e \x01(\tB\x04\x88\xb5\x18\x10R\adetails\"M\n" +
 	"\aApplied\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x122\n" +
-	"\x06result\x18\x02 \x01(\v2\x1a.quorate.cluster.v1.ResultR\x06result\"h\n" +
+	"\x06result\x18\x02 \x01(\v2\x1a.quorate.cluster.v1.ResultR\x06result\"\xa6\x01\n" +
 	"\x06Result\x12,\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x18.quorate.cluster.v1.CodeR\x04code\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12<\n" +
+	"\rcoded_message\x18\xba\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\fcodedMessage\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\"\xb1h\n" +
 	"\aCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
@@ -27791,13 +28216,14 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x03job\x18\x02 \x01(\x04R\x03job\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x1a\n" +
 	"\battempts\x18\x04 \x01(\rR\battempts\x12\x10\n" +
-	"\x03off\x18\x05 \x01(\bR\x03off\"\xbc\x01\n" +
+	"\x03off\x18\x05 \x01(\bR\x03off\"\xf8\x01\n" +
 	"\tBackupEnd\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x18\n" +
 	"\aattempt\x18\x02 \x01(\x04R\aattempt\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x125\n" +
 	"\x05point\x18\x04 \x01(\v2\x1f.quorate.cluster.v1.BackupPointR\x05point\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xbd\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\x12\x16\n" +
 	"\x06failed\x18\x06 \x01(\bR\x06failed\"l\n" +
 	"\n" +
 	"BackupRead\x12\x18\n" +
@@ -27810,10 +28236,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x125\n" +
 	"\x05check\x18\x03 \x01(\v2\x1f.quorate.cluster.v1.BackupCheckR\x05check\"W\n" +
 	"\x12BackupReportingSet\x12A\n" +
-	"\treporting\x18\x01 \x01(\v2#.quorate.cluster.v1.BackupReportingR\treporting\"y\n" +
+	"\treporting\x18\x01 \x01(\v2#.quorate.cluster.v1.BackupReportingR\treporting\"\xb7\x01\n" +
 	"\fBackupReport\x12\x19\n" +
 	"\bafter_ms\x18\x01 \x01(\x03R\aafterMs\x12\x18\n" +
-	"\asummary\x18\x02 \x01(\tR\asummary\x12\x18\n" +
+	"\asummary\x18\x02 \x01(\tR\asummary\x12<\n" +
+	"\rcoded_summary\x18\xba\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\fcodedSummary\x12\x18\n" +
 	"\adetails\x18\x03 \x01(\tR\adetails\x12\x1a\n" +
 	"\btroubled\x18\x04 \x01(\bR\btroubled\"\x91\x01\n" +
 	"\fBackupLatest\x12\x18\n" +
@@ -27837,13 +28264,14 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"_bandwidth\" \n" +
 	"\n" +
 	"PeerRemove\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\xee\x01\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xaa\x02\n" +
 	"\tPeerHeard\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\tR\x04peer\x12?\n" +
 	"\bmachines\x18\x02 \x03(\v2#.quorate.cluster.v1.ReplicaStandingR\bmachines\x12\x14\n" +
 	"\x05asked\x18\x03 \x01(\bR\x05asked\x12\x16\n" +
 	"\x06outage\x18\x04 \x01(\x04R\x06outage\x12\x16\n" +
-	"\x06silent\x18\x05 \x01(\tR\x06silent\x12\x1b\n" +
+	"\x06silent\x18\x05 \x01(\tR\x06silent\x12:\n" +
+	"\fcoded_silent\x18\xbd\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedSilent\x12\x1b\n" +
 	"\tby_person\x18\x06 \x01(\bR\bbyPerson\x12)\n" +
 	"\rmachine_types\x18\a \x03(\tB\x04\x88\xb5\x18\x11R\fmachineTypes\"\v\n" +
 	"\tSiteAlive\"\x91\x01\n" +
@@ -27867,11 +28295,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\amachine\x18\x02 \x01(\v2#.quorate.cluster.v1.ReplicaStandingR\amachine\x125\n" +
 	"\x05point\x18\x03 \x01(\v2\x1f.quorate.cluster.v1.BackupPointR\x05point\x12\x10\n" +
 	"\x03off\x18\x04 \x01(\bR\x03off\x12\x14\n" +
-	"\x05fault\x18\x05 \x01(\tR\x05fault\"T\n" +
+	"\x05fault\x18\x05 \x01(\tR\x05fault\"\x90\x01\n" +
 	"\fReplicaLeave\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\bR\x04done\x12\x16\n" +
-	"\x06cancel\x18\x03 \x01(\tR\x06cancel\"S\n" +
+	"\x06cancel\x18\x03 \x01(\tR\x06cancel\x12:\n" +
+	"\fcoded_cancel\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedCancel\"S\n" +
 	"\vReplicaTake\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x16\n" +
 	"\x06forced\x18\x02 \x01(\bR\x06forced\x12\x12\n" +
@@ -27906,12 +28335,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06cancel\x18\x02 \x01(\bR\x06cancel\"1\n" +
 	"\aNodeSet\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x12\n" +
-	"\x04site\x18\x02 \x01(\tR\x04site\"\x81\x02\n" +
+	"\x04site\x18\x02 \x01(\tR\x04site\"\xbd\x02\n" +
 	"\bNodeDown\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06fencer\x18\x03 \x01(\x04R\x06fencer\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\x12!\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xbc\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\x12!\n" +
 	"\fsaid_stopped\x18\x05 \x01(\bR\vsaidStopped\x12\x1c\n" +
 	"\tsilent_ms\x18\xd2\x01 \x01(\x03R\bsilentMs\x12\x16\n" +
 	"\x06led_ms\x18\xd3\x01 \x01(\x03R\x05ledMs\x12#\n" +
@@ -27924,15 +28354,17 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05proof\x18\x03 \x01(\v2\x19.quorate.cluster.v1.ProofR\x05proof\"W\n" +
 	"\bPowerSet\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x127\n" +
-	"\x06switch\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.PowerSwitchR\x06switch\"L\n" +
+	"\x06switch\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.PowerSwitchR\x06switch\"\x88\x01\n" +
 	"\bPowerCut\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"I\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\"\x7f\n" +
 	"\vPowerFailed\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x10\n" +
-	"\x03why\x18\x03 \x01(\tR\x03why\"9\n" +
+	"\x03why\x18\x03 \x01(\tR\x03why\x124\n" +
+	"\tcoded_why\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\bcodedWhy\"9\n" +
 	"\rPowerRestored\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"2\n" +
@@ -27976,12 +28408,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05claim\x18n \x01(\x04R\x05claim\x12\x15\n" +
 	"\x05epoch\x18\x8c\x01 \x01(\x04R\x05epoch\x12\x1d\n" +
 	"\tdirectory\x18\x8d\x01 \x01(\tR\tdirectory\x12\"\n" +
-	"\fdirectory_id\x18\x8e\x01 \x01(\tR\vdirectoryId\"`\n" +
+	"\fdirectory_id\x18\x8e\x01 \x01(\tR\vdirectoryId\"\x9c\x01\n" +
 	"\fVolumeAssign\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\x04R\x02to\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xdf\x02\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xbc\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\"\xdf\x02\n" +
 	"\fVolumeReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x04R\x04node\x12\x1d\n" +
@@ -27995,12 +28428,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"closeEpoch\x12\x18\n" +
 	"\x04free\x18\x8d\x01 \x01(\x03H\x00R\x04free\x88\x01\x01\x12<\n" +
 	"\x05unmap\x18\xfa\v \x01(\v2\x1f.quorate.cluster.v1.UnmapStatusB\x04\x88\xb5\x18\x10R\x05unmapB\a\n" +
-	"\x05_free\"^\n" +
+	"\x05_free\"\x9a\x01\n" +
 	"\n" +
 	"VolumeMove\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"\x87\x01\n" +
 	"\x0eVolumeReleased\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -28053,13 +28487,14 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\vGroupHealth\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x127\n" +
-	"\x06health\x18\x03 \x01(\v2\x1f.quorate.cluster.v1.GuestHealthR\x06health\"\x89\x01\n" +
+	"\x06health\x18\x03 \x01(\v2\x1f.quorate.cluster.v1.GuestHealthR\x06health\"\xbf\x01\n" +
 	"\vGroupAnswer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12.\n" +
 	"\x03act\x18\x03 \x01(\x0e2\x1c.quorate.cluster.v1.WatchActR\x03act\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\x04R\x02to\x12\x10\n" +
-	"\x03why\x18\x05 \x01(\tR\x03why\"G\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\x124\n" +
+	"\tcoded_why\x18\xbd\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\bcodedWhy\"G\n" +
 	"\vAffinitySet\x128\n" +
 	"\baffinity\x18\x01 \x01(\v2\x1c.quorate.cluster.v1.AffinityR\baffinity\"$\n" +
 	"\x0eAffinityRemove\x12\x12\n" +
@@ -28082,26 +28517,29 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\rUpdateAdvance\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x04R\x04node\x122\n" +
-	"\x04from\x18\x03 \x01(\x0e2\x1e.quorate.cluster.v1.UpdateStepR\x04from\"u\n" +
+	"\x04from\x18\x03 \x01(\x0e2\x1e.quorate.cluster.v1.UpdateStepR\x04from\"\xab\x01\n" +
 	"\tUpdateEnd\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x04R\x04node\x122\n" +
 	"\x04step\x18\x03 \x01(\x0e2\x1e.quorate.cluster.v1.UpdateStepR\x04step\x12\x10\n" +
-	"\x03why\x18\x04 \x01(\tR\x03why\"\"\n" +
+	"\x03why\x18\x04 \x01(\tR\x03why\x124\n" +
+	"\tcoded_why\x18\xbc\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\bcodedWhy\"\"\n" +
 	"\fUpdateResume\x12\x12\n" +
 	"\x04skip\x18\x01 \x01(\bR\x04skip\"\\\n" +
 	"\vUpdateBegun\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x04R\x04node\x12\x10\n" +
 	"\x03run\x18\x03 \x01(\rR\x03run\x12\x17\n" +
-	"\aboot_id\x18\x04 \x01(\tR\x06bootId\"\x83\x01\n" +
+	"\aboot_id\x18\x04 \x01(\tR\x06bootId\"\xbd\x01\n" +
 	"\tUpdateRan\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x04R\x04node\x12\x10\n" +
 	"\x03run\x18\x03 \x01(\rR\x03run\x12\x12\n" +
 	"\x04exit\x18\x04 \x01(\x05R\x04exit\x12\x16\n" +
 	"\x06output\x18\x05 \x01(\tR\x06output\x12\x14\n" +
-	"\x05fault\x18\x06 \x01(\tR\x05fault\"H\n" +
+	"\x05fault\x18\x06 \x01(\tR\x05fault\x128\n" +
+	"\vcoded_fault\x18\xbe\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\n" +
+	"codedFault\"H\n" +
 	"\n" +
 	"RoomReport\x12:\n" +
 	"\tshortages\x18\x01 \x03(\v2\x1c.quorate.cluster.v1.ShortageR\tshortages\"b\n" +
@@ -28115,12 +28553,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04hard\x18\x03 \x01(\bR\x04hard\x12-\n" +
 	"\x0fstop_timeout_ms\x18\xbc\x05 \x01(\x03B\x04\x88\xb5\x18\vR\rstopTimeoutMs\x12:\n" +
 	"\x04size\x18\xbd\x05 \x01(\v2\x1f.quorate.cluster.v1.MachineSizeB\x04\x88\xb5\x18\vR\x04size\x12 \n" +
-	"\bmust_fit\x18\xd0\x0f \x01(\bB\x04\x88\xb5\x18\x11R\amustFit\"_\n" +
+	"\bmust_fit\x18\xd0\x0f \x01(\bB\x04\x88\xb5\x18\x11R\amustFit\"\x9b\x01\n" +
 	"\vGroupAssign\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\x04R\x02to\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xb9\x01\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xbc\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\"\xb9\x01\n" +
 	"\vGroupReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x06status\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.GroupStatusR\x06status\x12\x15\n" +
@@ -28139,11 +28578,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"node_epoch\x18\x04 \x01(\x04R\tnodeEpoch\x12\x12\n" +
 	"\x04size\x18\x05 \x01(\x03R\x04size\x12\x16\n" +
 	"\x06crc32c\x18\x06 \x01(\rR\x06crc32c\x12+\n" +
-	"\x02by\x18\a \x01(\v2\x1b.quorate.cluster.v1.SavedByR\x02by\"J\n" +
+	"\x02by\x18\a \x01(\v2\x1b.quorate.cluster.v1.SavedByR\x02by\"\x86\x01\n" +
 	"\fGroupSaveEnd\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"\x80\x01\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\"\x80\x01\n" +
 	"\vGroupResume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x14\n" +
@@ -28185,14 +28625,16 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x0fCheckpointTaken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x126\n" +
 	"\x06memory\x18\x02 \x01(\v2\x1e.quorate.cluster.v1.SavedStateR\x06memory\x12\x1d\n" +
-	"\x06frozen\x18\xd4\f \x01(\bB\x04\x88\xb5\x18\x10R\x06frozen\"\x9a\x01\n" +
+	"\x06frozen\x18\xd4\f \x01(\bB\x04\x88\xb5\x18\x10R\x06frozen\"\xd4\x01\n" +
 	"\x0eCheckpointsEnd\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04work\x18\x03 \x01(\x04R\x04work\x12\x18\n" +
 	"\asettled\x18\x04 \x01(\x04R\asettled\x12\x18\n" +
 	"\arequest\x18\x05 \x01(\x04R\arequest\x12\x14\n" +
-	"\x05fault\x18\x06 \x01(\tR\x05fault\"k\n" +
+	"\x05fault\x18\x06 \x01(\tR\x05fault\x128\n" +
+	"\vcoded_fault\x18\xbe\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\n" +
+	"codedFault\"k\n" +
 	"\x10CheckpointsAdopt\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12A\n" +
 	"\vcheckpoints\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.CheckpointsR\vcheckpoints\"\xe1\x01\n" +
@@ -28226,13 +28668,15 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x03raw\x18\x04 \x01(\bR\x03raw\x12\x14\n" +
 	"\x05stamp\x18\x05 \x01(\tR\x05stamp\x12\x16\n" +
 	"\x06device\x18\x06 \x01(\bR\x06device\x12\x12\n" +
-	"\x04thin\x18\a \x01(\bR\x04thin\"\xa0\x01\n" +
+	"\x04thin\x18\a \x01(\bR\x04thin\"\xda\x01\n" +
 	"\fFillProgress\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\x03R\bposition\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\x03R\x04done\x12\x14\n" +
 	"\x05total\x18\x03 \x01(\x03R\x05total\x12\x1a\n" +
 	"\bcomplete\x18\x04 \x01(\bR\bcomplete\x12\x14\n" +
-	"\x05fault\x18\x05 \x01(\tR\x05fault\x12\x18\n" +
+	"\x05fault\x18\x05 \x01(\tR\x05fault\x128\n" +
+	"\vcoded_fault\x18\xbd\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\n" +
+	"codedFault\x12\x18\n" +
 	"\adamaged\x18\x06 \x01(\bR\adamaged\"\x8a\x01\n" +
 	"\n" +
 	"FillReport\x12\x14\n" +
@@ -28246,11 +28690,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05large\x18\x03 \x01(\x03R\x05large\"<\n" +
 	"\vGroupRename\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
-	"\bnew_name\x18\x02 \x01(\tR\anewName\"N\n" +
+	"\bnew_name\x18\x02 \x01(\tR\anewName\"\x8a\x01\n" +
 	"\tGroupMove\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1d\n" +
-	"\x06reason\x18\xd0\x0f \x01(\tB\x04\x88\xb5\x18\x11R\x06reason\"\x82\x02\n" +
+	"\x06reason\x18\xd0\x0f \x01(\tB\x04\x88\xb5\x18\x11R\x06reason\x12:\n" +
+	"\fcoded_reason\x18\x88' \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\"\xc0\x02\n" +
 	"\x0eMigrationStart\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12?\n" +
@@ -28258,7 +28703,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bpriority\x18\x97\x01 \x01(\rR\bpriority\x12\x15\n" +
 	"\x05drain\x18\xbe\x01 \x01(\bR\x05drain\x12\x1b\n" +
 	"\bfailback\x18\xc8\x01 \x01(\bR\bfailback\x12\x19\n" +
-	"\abalance\x18\xf0\x01 \x01(\tR\abalance\x12\x17\n" +
+	"\abalance\x18\xf0\x01 \x01(\tR\abalance\x12<\n" +
+	"\rcoded_balance\x18\xa8\x19 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\fcodedBalance\x12\x17\n" +
 	"\x06follow\x18\xde\x02 \x01(\tR\x06followJ\x04\b\x03\x10\x04\"6\n" +
 	"\x0eMigrationBegin\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
@@ -28279,11 +28725,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x11StorageMoveSwitch\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x14\n" +
-	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"O\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"\x8b\x01\n" +
 	"\x0fStorageMoveFail\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"Q\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\"Q\n" +
 	"\x0eStorageMoveEnd\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x19\n" +
@@ -28292,20 +28739,24 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x0fMigrationSwitch\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x14\n" +
-	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"p\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"\xac\x01\n" +
 	"\fMigrationEnd\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\"\n" +
-	"\tyields_to\x18\xdc\v \x01(\x04B\x04\x88\xb5\x18\x10R\byieldsTo\"?\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\x12\"\n" +
+	"\tyields_to\x18\xdc\v \x01(\x04B\x04\x88\xb5\x18\x10R\byieldsTo\"{\n" +
 	"\x0fMigrationCancel\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"^\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xba\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\"\x96\x01\n" +
 	"\x04Note\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\tR\x05level\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x18\n" +
 	"\asubject\x18\x03 \x01(\tR\asubject\x12\x12\n" +
-	"\x04text\x18\x04 \x01(\tR\x04text\"\xd5\x01\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\x126\n" +
+	"\n" +
+	"coded_text\x18\xbc\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\tcodedText\"\xd5\x01\n" +
 	"\n" +
 	"NetworkSet\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x12\n" +
@@ -28378,11 +28829,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x19\n" +
-	"\bstart_on\x18\x04 \x01(\x04R\astartOn\"2\n" +
+	"\bstart_on\x18\x04 \x01(\x04R\astartOn\"h\n" +
 	"\n" +
 	"DrainWaits\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x10\n" +
-	"\x03why\x18\x02 \x01(\tR\x03why\"6\n" +
+	"\x03why\x18\x02 \x01(\tR\x03why\x124\n" +
+	"\tcoded_why\x18\xba\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\bcodedWhy\"6\n" +
 	"\fNodeReturned\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x12\n" +
 	"\x04stay\x18\x02 \x03(\tR\x04stay\"1\n" +
@@ -28394,11 +28846,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x17\n" +
 	"\aleft_ms\x18\x02 \x01(\x03R\x06leftMs\"\x15\n" +
 	"\x03Arm\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\"L\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\"\x88\x01\n" +
 	"\bNodeHeld\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"#\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\"#\n" +
 	"\bTrashSet\x12\x17\n" +
 	"\akeep_ms\x18\x01 \x01(\x03R\x06keepMs\"9\n" +
 	"\x0fMachineIdentity\x12\x12\n" +
@@ -28992,9 +29445,10 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	nil,                                   // 350: quorate.cluster.v1.Fill.NamesEntry
 	nil,                                   // 351: quorate.cluster.v1.ImportSource.ImagesEntry
 	nil,                                   // 352: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*descriptorpb.FieldOptions)(nil),     // 353: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 354: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 355: google.protobuf.MessageOptions
+	(*messagepb.Message)(nil),             // 353: quorate.Message
+	(*descriptorpb.FieldOptions)(nil),     // 354: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 355: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 356: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	54,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
@@ -29031,434 +29485,483 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	336, // 31: quorate.cluster.v1.State.sessions:type_name -> quorate.cluster.v1.State.SessionsEntry
 	75,  // 32: quorate.cluster.v1.State.console_key:type_name -> quorate.cluster.v1.ConsoleKey
 	0,   // 33: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
-	1,   // 34: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
-	27,  // 35: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
-	31,  // 36: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
-	32,  // 37: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	33,  // 38: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
-	155, // 39: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
-	35,  // 40: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
-	40,  // 41: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
-	337, // 42: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
-	37,  // 43: quorate.cluster.v1.BackupSchedule.verification:type_name -> quorate.cluster.v1.BackupVerification
-	42,  // 44: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
-	43,  // 45: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
-	338, // 46: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
-	339, // 47: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
-	340, // 48: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
-	2,   // 49: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
-	44,  // 50: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
-	45,  // 51: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
-	3,   // 52: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
-	44,  // 53: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
-	3,   // 54: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
-	50,  // 55: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
-	52,  // 56: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
-	50,  // 57: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
-	53,  // 58: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
-	12,  // 59: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
-	50,  // 60: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
-	50,  // 61: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
-	50,  // 62: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
-	50,  // 63: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
-	89,  // 64: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
-	88,  // 65: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
-	86,  // 66: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
-	87,  // 67: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
-	83,  // 68: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
-	81,  // 69: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
-	55,  // 70: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
-	138, // 71: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
-	56,  // 72: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
-	80,  // 73: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
-	4,   // 74: quorate.cluster.v1.Grant.role:type_name -> quorate.cluster.v1.UserRole
-	59,  // 75: quorate.cluster.v1.Account.second_factor:type_name -> quorate.cluster.v1.SecondFactor
-	57,  // 76: quorate.cluster.v1.Account.grants:type_name -> quorate.cluster.v1.Grant
-	61,  // 77: quorate.cluster.v1.UserDirectory.ldap:type_name -> quorate.cluster.v1.LdapSettings
-	62,  // 78: quorate.cluster.v1.UserDirectory.oidc:type_name -> quorate.cluster.v1.OidcSettings
-	63,  // 79: quorate.cluster.v1.UserDirectory.groups:type_name -> quorate.cluster.v1.DirectoryGroup
-	57,  // 80: quorate.cluster.v1.DirectoryGroup.grants:type_name -> quorate.cluster.v1.Grant
-	58,  // 81: quorate.cluster.v1.AccountAdd.account:type_name -> quorate.cluster.v1.Account
-	57,  // 82: quorate.cluster.v1.AccountSet.grants:type_name -> quorate.cluster.v1.Grant
-	59,  // 83: quorate.cluster.v1.AccountSet.second_factor:type_name -> quorate.cluster.v1.SecondFactor
-	58,  // 84: quorate.cluster.v1.AccountSignIn.account:type_name -> quorate.cluster.v1.Account
-	4,   // 85: quorate.cluster.v1.SignInPolicy.second_factor_from:type_name -> quorate.cluster.v1.UserRole
-	69,  // 86: quorate.cluster.v1.SignInPolicySet.policy:type_name -> quorate.cluster.v1.SignInPolicy
-	71,  // 87: quorate.cluster.v1.UserSessions.open:type_name -> quorate.cluster.v1.Session
-	71,  // 88: quorate.cluster.v1.SessionsSeen.sessions:type_name -> quorate.cluster.v1.Session
-	60,  // 89: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
-	63,  // 90: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
-	4,   // 91: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
-	57,  // 92: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
-	5,   // 93: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
-	11,  // 94: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
-	82,  // 95: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
-	6,   // 96: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
-	7,   // 97: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
-	84,  // 98: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
-	85,  // 99: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
-	8,   // 100: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
-	90,  // 101: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
-	9,   // 102: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
-	341, // 103: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
-	99,  // 104: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	10,  // 105: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
-	110, // 106: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
-	100, // 107: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
-	98,  // 108: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
-	95,  // 109: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
-	97,  // 110: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
-	94,  // 111: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
-	342, // 112: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
-	11,  // 113: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	343, // 114: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	344, // 115: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
-	108, // 116: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
-	106, // 117: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
-	105, // 118: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
-	104, // 119: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
-	103, // 120: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
-	102, // 121: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
-	101, // 122: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
-	107, // 123: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
-	345, // 124: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
-	12,  // 125: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
-	109, // 126: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
-	13,  // 127: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
-	14,  // 128: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
-	346, // 129: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
-	113, // 130: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
-	347, // 131: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
-	116, // 132: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
-	115, // 133: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
-	119, // 134: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
-	118, // 135: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
-	15,  // 136: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
-	152, // 137: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
-	154, // 138: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
-	150, // 139: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
-	151, // 140: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
-	131, // 141: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
-	144, // 142: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
-	129, // 143: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	128, // 144: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
-	124, // 145: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
-	41,  // 146: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
-	122, // 147: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
-	123, // 148: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
-	153, // 149: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
-	145, // 150: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	313, // 151: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	132, // 152: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
-	136, // 153: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
-	17,  // 154: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
-	18,  // 155: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
-	18,  // 156: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
-	18,  // 157: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
-	18,  // 158: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
-	17,  // 159: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	348, // 160: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
-	125, // 161: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
-	126, // 162: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
-	19,  // 163: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
-	20,  // 164: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
-	121, // 165: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
-	21,  // 166: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
-	0,   // 167: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
-	0,   // 168: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
-	0,   // 169: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
-	136, // 170: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
-	22,  // 171: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	349, // 172: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
-	22,  // 173: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	149, // 174: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
-	146, // 175: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
-	147, // 176: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	271, // 177: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
-	148, // 178: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
-	275, // 179: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
-	144, // 180: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
-	23,  // 181: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
-	16,  // 182: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
-	151, // 183: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
-	127, // 184: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
-	153, // 185: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
-	153, // 186: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
-	24,  // 187: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
-	151, // 188: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
-	90,  // 189: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
-	157, // 190: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
-	25,  // 191: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
-	204, // 192: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
-	208, // 193: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
-	209, // 194: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
-	214, // 195: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
-	215, // 196: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
-	205, // 197: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
-	216, // 198: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
-	219, // 199: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
-	220, // 200: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
-	218, // 201: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
-	222, // 202: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
-	223, // 203: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
-	224, // 204: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
-	225, // 205: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
-	207, // 206: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
-	234, // 207: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
-	253, // 208: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
-	254, // 209: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
-	255, // 210: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
-	256, // 211: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
-	280, // 212: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
-	288, // 213: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
-	289, // 214: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
-	290, // 215: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
-	291, // 216: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
-	221, // 217: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
-	206, // 218: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
-	292, // 219: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
-	294, // 220: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
-	295, // 221: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
-	296, // 222: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
-	203, // 223: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
-	217, // 224: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
-	226, // 225: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
-	227, // 226: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
-	233, // 227: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
-	228, // 228: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
-	229, // 229: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
-	230, // 230: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
-	281, // 231: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
-	282, // 232: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
-	283, // 233: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
-	284, // 234: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
-	285, // 235: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
-	286, // 236: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
-	287, // 237: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
-	231, // 238: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
-	257, // 239: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
-	258, // 240: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
-	259, // 241: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
-	260, // 242: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
-	261, // 243: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
-	279, // 244: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
-	278, // 245: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
-	184, // 246: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
-	185, // 247: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
-	186, // 248: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
-	187, // 249: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
-	188, // 250: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
-	189, // 251: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
-	190, // 252: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
-	191, // 253: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
-	192, // 254: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
-	193, // 255: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
-	194, // 256: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
-	195, // 257: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
-	196, // 258: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
-	197, // 259: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
-	262, // 260: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
-	263, // 261: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
-	264, // 262: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
-	265, // 263: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
-	266, // 264: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
-	269, // 265: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
-	270, // 266: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
-	277, // 267: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
-	276, // 268: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
-	180, // 269: quorate.cluster.v1.Command.backup_checked:type_name -> quorate.cluster.v1.BackupChecked
-	181, // 270: quorate.cluster.v1.Command.backup_reporting_set:type_name -> quorate.cluster.v1.BackupReportingSet
-	182, // 271: quorate.cluster.v1.Command.backup_report:type_name -> quorate.cluster.v1.BackupReport
-	297, // 272: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
-	301, // 273: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
-	302, // 274: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
-	303, // 275: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
-	304, // 276: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
-	305, // 277: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
-	306, // 278: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
-	307, // 279: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
-	308, // 280: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
-	309, // 281: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
-	310, // 282: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
-	311, // 283: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
-	235, // 284: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
-	240, // 285: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
-	241, // 286: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
-	242, // 287: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
-	252, // 288: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
-	243, // 289: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
-	244, // 290: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
-	245, // 291: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
-	246, // 292: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
-	247, // 293: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
-	248, // 294: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
-	249, // 295: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
-	250, // 296: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
-	251, // 297: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
-	210, // 298: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
-	211, // 299: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
-	213, // 300: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
-	212, // 301: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
-	236, // 302: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
-	237, // 303: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
-	238, // 304: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
-	239, // 305: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
-	198, // 306: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
-	199, // 307: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
-	200, // 308: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
-	201, // 309: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
-	202, // 310: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
-	167, // 311: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
-	168, // 312: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
-	169, // 313: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
-	170, // 314: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
-	171, // 315: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
-	172, // 316: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
-	173, // 317: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
-	174, // 318: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
-	175, // 319: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
-	176, // 320: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
-	177, // 321: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
-	178, // 322: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
-	183, // 323: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
-	179, // 324: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
-	300, // 325: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
-	312, // 326: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
-	64,  // 327: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
-	65,  // 328: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
-	66,  // 329: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
-	67,  // 330: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
-	76,  // 331: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
-	77,  // 332: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
-	78,  // 333: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
-	79,  // 334: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
-	70,  // 335: quorate.cluster.v1.Command.sign_in_policy_set:type_name -> quorate.cluster.v1.SignInPolicySet
-	73,  // 336: quorate.cluster.v1.Command.sessions_seen:type_name -> quorate.cluster.v1.SessionsSeen
-	74,  // 337: quorate.cluster.v1.Command.access_end:type_name -> quorate.cluster.v1.AccessEnd
-	68,  // 338: quorate.cluster.v1.Command.account_wrong_codes:type_name -> quorate.cluster.v1.AccountWrongCodes
-	75,  // 339: quorate.cluster.v1.Command.console_key_set:type_name -> quorate.cluster.v1.ConsoleKey
-	133, // 340: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
-	134, // 341: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
-	316, // 342: quorate.cluster.v1.Command.quota_set:type_name -> quorate.cluster.v1.Quota
-	317, // 343: quorate.cluster.v1.Command.quota_remove:type_name -> quorate.cluster.v1.QuotaRemove
-	318, // 344: quorate.cluster.v1.Command.quota_reserve:type_name -> quorate.cluster.v1.QuotaReservation
-	319, // 345: quorate.cluster.v1.Command.quota_release:type_name -> quorate.cluster.v1.QuotaRelease
-	135, // 346: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
-	137, // 347: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
-	139, // 348: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
-	140, // 349: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
-	141, // 350: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
-	142, // 351: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
-	143, // 352: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
-	314, // 353: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
-	320, // 354: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
-	315, // 355: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
-	159, // 356: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
-	160, // 357: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
-	161, // 358: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
-	162, // 359: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
-	163, // 360: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
-	165, // 361: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
-	166, // 362: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
-	299, // 363: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
-	232, // 364: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
-	0,   // 365: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
-	164, // 366: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
-	30,  // 367: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
-	32,  // 368: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	34,  // 369: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	36,  // 370: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
-	44,  // 371: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	38,  // 372: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
-	39,  // 373: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
-	44,  // 374: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	46,  // 375: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	45,  // 376: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	49,  // 377: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	49,  // 378: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	44,  // 379: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	48,  // 380: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	80,  // 381: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	93,  // 382: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	109, // 383: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	94,  // 384: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	100, // 385: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	99,  // 386: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	112, // 387: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	113, // 388: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	13,  // 389: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	117, // 390: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	115, // 391: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
-	120, // 392: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	145, // 393: quorate.cluster.v1.GroupAdd.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	129, // 394: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	124, // 395: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	122, // 396: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	17,  // 397: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	130, // 398: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	86,  // 399: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	83,  // 400: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	81,  // 401: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 402: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 403: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	87,  // 404: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	15,  // 405: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	153, // 406: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	152, // 407: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	149, // 408: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	267, // 409: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	268, // 410: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	147, // 411: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	144, // 412: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	145, // 413: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	272, // 414: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
-	350, // 415: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
-	273, // 416: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
-	351, // 417: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
-	275, // 418: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
-	90,  // 419: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	89,  // 420: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	9,   // 421: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	293, // 422: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	98,  // 423: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	352, // 424: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	298, // 425: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 426: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	313, // 427: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	19,  // 428: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
-	93,  // 429: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	112, // 430: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	114, // 431: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	120, // 432: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	91,  // 433: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	92,  // 434: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	130, // 435: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	30,  // 436: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	45,  // 437: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	48,  // 438: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	34,  // 439: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	36,  // 440: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	28,  // 441: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	58,  // 442: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
-	60,  // 443: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
-	72,  // 444: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
-	44,  // 445: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	38,  // 446: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
-	96,  // 447: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	96,  // 448: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	117, // 449: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	274, // 450: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
-	353, // 451: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	353, // 452: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	353, // 453: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	354, // 454: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	354, // 455: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	355, // 456: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	457, // [457:457] is the sub-list for method output_type
-	457, // [457:457] is the sub-list for method input_type
-	457, // [457:457] is the sub-list for extension type_name
-	451, // [451:457] is the sub-list for extension extendee
-	0,   // [0:451] is the sub-list for field type_name
+	353, // 34: quorate.cluster.v1.Task.coded_detail:type_name -> quorate.Message
+	1,   // 35: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
+	353, // 36: quorate.cluster.v1.Task.coded_reason:type_name -> quorate.Message
+	27,  // 37: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
+	31,  // 38: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
+	32,  // 39: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	33,  // 40: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
+	155, // 41: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
+	35,  // 42: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
+	40,  // 43: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
+	337, // 44: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
+	37,  // 45: quorate.cluster.v1.BackupSchedule.verification:type_name -> quorate.cluster.v1.BackupVerification
+	353, // 46: quorate.cluster.v1.BackupCheck.coded_fault:type_name -> quorate.Message
+	42,  // 47: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
+	43,  // 48: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
+	338, // 49: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
+	339, // 50: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
+	340, // 51: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
+	353, // 52: quorate.cluster.v1.BackupJob.coded_reason:type_name -> quorate.Message
+	2,   // 53: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
+	44,  // 54: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
+	353, // 55: quorate.cluster.v1.BackupAttempt.coded_interrupted:type_name -> quorate.Message
+	353, // 56: quorate.cluster.v1.Peer.coded_silent:type_name -> quorate.Message
+	45,  // 57: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
+	3,   // 58: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
+	44,  // 59: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
+	353, // 60: quorate.cluster.v1.Replica.coded_fault:type_name -> quorate.Message
+	3,   // 61: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
+	353, // 62: quorate.cluster.v1.FailoverRecord.coded_reason:type_name -> quorate.Message
+	50,  // 63: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
+	52,  // 64: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
+	50,  // 65: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
+	53,  // 66: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
+	12,  // 67: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
+	50,  // 68: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
+	50,  // 69: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
+	50,  // 70: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
+	50,  // 71: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
+	89,  // 72: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
+	88,  // 73: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
+	86,  // 74: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
+	87,  // 75: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
+	83,  // 76: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
+	81,  // 77: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
+	55,  // 78: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
+	138, // 79: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
+	56,  // 80: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
+	80,  // 81: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
+	4,   // 82: quorate.cluster.v1.Grant.role:type_name -> quorate.cluster.v1.UserRole
+	59,  // 83: quorate.cluster.v1.Account.second_factor:type_name -> quorate.cluster.v1.SecondFactor
+	57,  // 84: quorate.cluster.v1.Account.grants:type_name -> quorate.cluster.v1.Grant
+	61,  // 85: quorate.cluster.v1.UserDirectory.ldap:type_name -> quorate.cluster.v1.LdapSettings
+	62,  // 86: quorate.cluster.v1.UserDirectory.oidc:type_name -> quorate.cluster.v1.OidcSettings
+	63,  // 87: quorate.cluster.v1.UserDirectory.groups:type_name -> quorate.cluster.v1.DirectoryGroup
+	57,  // 88: quorate.cluster.v1.DirectoryGroup.grants:type_name -> quorate.cluster.v1.Grant
+	58,  // 89: quorate.cluster.v1.AccountAdd.account:type_name -> quorate.cluster.v1.Account
+	57,  // 90: quorate.cluster.v1.AccountSet.grants:type_name -> quorate.cluster.v1.Grant
+	59,  // 91: quorate.cluster.v1.AccountSet.second_factor:type_name -> quorate.cluster.v1.SecondFactor
+	58,  // 92: quorate.cluster.v1.AccountSignIn.account:type_name -> quorate.cluster.v1.Account
+	4,   // 93: quorate.cluster.v1.SignInPolicy.second_factor_from:type_name -> quorate.cluster.v1.UserRole
+	69,  // 94: quorate.cluster.v1.SignInPolicySet.policy:type_name -> quorate.cluster.v1.SignInPolicy
+	71,  // 95: quorate.cluster.v1.UserSessions.open:type_name -> quorate.cluster.v1.Session
+	71,  // 96: quorate.cluster.v1.SessionsSeen.sessions:type_name -> quorate.cluster.v1.Session
+	60,  // 97: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
+	63,  // 98: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
+	4,   // 99: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
+	57,  // 100: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
+	5,   // 101: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
+	353, // 102: quorate.cluster.v1.Update.coded_why:type_name -> quorate.Message
+	11,  // 103: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
+	82,  // 104: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
+	6,   // 105: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
+	7,   // 106: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
+	84,  // 107: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
+	85,  // 108: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
+	8,   // 109: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
+	90,  // 110: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
+	9,   // 111: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
+	341, // 112: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
+	99,  // 113: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	10,  // 114: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
+	110, // 115: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
+	100, // 116: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
+	98,  // 117: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
+	95,  // 118: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
+	97,  // 119: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
+	94,  // 120: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
+	342, // 121: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
+	11,  // 122: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
+	353, // 123: quorate.cluster.v1.Drain.coded_waits:type_name -> quorate.Message
+	343, // 124: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
+	353, // 125: quorate.cluster.v1.Setback.coded_why:type_name -> quorate.Message
+	344, // 126: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
+	108, // 127: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
+	106, // 128: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
+	105, // 129: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
+	104, // 130: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
+	103, // 131: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
+	102, // 132: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
+	101, // 133: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
+	107, // 134: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
+	345, // 135: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
+	12,  // 136: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
+	353, // 137: quorate.cluster.v1.Fence.coded_reason:type_name -> quorate.Message
+	109, // 138: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
+	13,  // 139: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
+	353, // 140: quorate.cluster.v1.Quorum.coded_why:type_name -> quorate.Message
+	14,  // 141: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
+	346, // 142: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
+	113, // 143: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
+	347, // 144: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
+	116, // 145: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
+	115, // 146: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
+	353, // 147: quorate.cluster.v1.VolumeStatus.coded_reason:type_name -> quorate.Message
+	119, // 148: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
+	118, // 149: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
+	15,  // 150: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
+	152, // 151: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
+	154, // 152: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
+	150, // 153: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
+	151, // 154: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
+	131, // 155: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
+	144, // 156: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
+	353, // 157: quorate.cluster.v1.Group.coded_not_saved:type_name -> quorate.Message
+	129, // 158: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	128, // 159: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
+	124, // 160: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
+	41,  // 161: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
+	122, // 162: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
+	123, // 163: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
+	153, // 164: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
+	145, // 165: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	313, // 166: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	132, // 167: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
+	136, // 168: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
+	17,  // 169: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
+	18,  // 170: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
+	18,  // 171: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
+	18,  // 172: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
+	353, // 173: quorate.cluster.v1.GuestHealth.coded_detail:type_name -> quorate.Message
+	18,  // 174: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
+	17,  // 175: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	348, // 176: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
+	125, // 177: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
+	126, // 178: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
+	353, // 179: quorate.cluster.v1.ResourceStatus.coded_detail:type_name -> quorate.Message
+	353, // 180: quorate.cluster.v1.ResourceStatus.coded_fault:type_name -> quorate.Message
+	353, // 181: quorate.cluster.v1.ResourceStatus.coded_unstopped:type_name -> quorate.Message
+	19,  // 182: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
+	20,  // 183: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
+	121, // 184: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
+	21,  // 185: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
+	0,   // 186: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 187: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 188: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
+	136, // 189: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
+	22,  // 190: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	349, // 191: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
+	22,  // 192: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	353, // 193: quorate.cluster.v1.SavedState.coded_fault:type_name -> quorate.Message
+	149, // 194: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
+	146, // 195: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
+	147, // 196: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	271, // 197: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
+	148, // 198: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
+	353, // 199: quorate.cluster.v1.Checkpoints.coded_fault:type_name -> quorate.Message
+	275, // 200: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
+	144, // 201: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
+	23,  // 202: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
+	353, // 203: quorate.cluster.v1.StorageMove.coded_reason:type_name -> quorate.Message
+	16,  // 204: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
+	353, // 205: quorate.cluster.v1.GroupStatus.coded_detail:type_name -> quorate.Message
+	151, // 206: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
+	127, // 207: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
+	153, // 208: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
+	153, // 209: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
+	24,  // 210: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
+	151, // 211: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
+	90,  // 212: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
+	353, // 213: quorate.cluster.v1.Event.coded_text:type_name -> quorate.Message
+	157, // 214: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
+	25,  // 215: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
+	353, // 216: quorate.cluster.v1.Result.coded_message:type_name -> quorate.Message
+	204, // 217: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
+	208, // 218: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
+	209, // 219: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
+	214, // 220: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
+	215, // 221: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
+	205, // 222: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
+	216, // 223: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
+	219, // 224: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
+	220, // 225: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
+	218, // 226: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
+	222, // 227: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
+	223, // 228: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
+	224, // 229: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
+	225, // 230: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
+	207, // 231: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
+	234, // 232: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
+	253, // 233: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
+	254, // 234: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
+	255, // 235: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
+	256, // 236: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
+	280, // 237: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
+	288, // 238: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
+	289, // 239: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
+	290, // 240: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
+	291, // 241: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
+	221, // 242: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
+	206, // 243: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
+	292, // 244: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
+	294, // 245: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
+	295, // 246: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
+	296, // 247: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
+	203, // 248: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
+	217, // 249: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
+	226, // 250: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
+	227, // 251: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
+	233, // 252: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
+	228, // 253: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
+	229, // 254: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
+	230, // 255: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
+	281, // 256: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
+	282, // 257: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
+	283, // 258: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
+	284, // 259: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
+	285, // 260: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
+	286, // 261: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
+	287, // 262: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
+	231, // 263: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
+	257, // 264: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
+	258, // 265: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
+	259, // 266: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
+	260, // 267: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
+	261, // 268: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
+	279, // 269: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
+	278, // 270: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
+	184, // 271: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
+	185, // 272: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
+	186, // 273: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
+	187, // 274: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
+	188, // 275: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
+	189, // 276: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
+	190, // 277: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
+	191, // 278: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
+	192, // 279: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
+	193, // 280: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
+	194, // 281: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
+	195, // 282: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
+	196, // 283: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
+	197, // 284: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
+	262, // 285: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
+	263, // 286: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
+	264, // 287: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
+	265, // 288: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
+	266, // 289: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
+	269, // 290: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
+	270, // 291: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
+	277, // 292: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
+	276, // 293: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
+	180, // 294: quorate.cluster.v1.Command.backup_checked:type_name -> quorate.cluster.v1.BackupChecked
+	181, // 295: quorate.cluster.v1.Command.backup_reporting_set:type_name -> quorate.cluster.v1.BackupReportingSet
+	182, // 296: quorate.cluster.v1.Command.backup_report:type_name -> quorate.cluster.v1.BackupReport
+	297, // 297: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
+	301, // 298: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
+	302, // 299: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
+	303, // 300: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
+	304, // 301: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
+	305, // 302: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
+	306, // 303: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
+	307, // 304: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
+	308, // 305: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
+	309, // 306: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
+	310, // 307: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
+	311, // 308: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
+	235, // 309: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
+	240, // 310: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
+	241, // 311: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
+	242, // 312: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
+	252, // 313: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
+	243, // 314: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
+	244, // 315: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
+	245, // 316: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
+	246, // 317: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
+	247, // 318: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
+	248, // 319: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
+	249, // 320: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
+	250, // 321: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
+	251, // 322: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
+	210, // 323: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
+	211, // 324: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
+	213, // 325: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
+	212, // 326: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
+	236, // 327: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
+	237, // 328: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
+	238, // 329: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
+	239, // 330: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
+	198, // 331: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
+	199, // 332: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
+	200, // 333: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
+	201, // 334: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
+	202, // 335: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
+	167, // 336: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
+	168, // 337: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
+	169, // 338: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
+	170, // 339: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
+	171, // 340: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
+	172, // 341: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
+	173, // 342: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
+	174, // 343: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
+	175, // 344: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
+	176, // 345: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
+	177, // 346: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
+	178, // 347: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
+	183, // 348: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
+	179, // 349: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
+	300, // 350: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
+	312, // 351: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
+	64,  // 352: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
+	65,  // 353: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
+	66,  // 354: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
+	67,  // 355: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
+	76,  // 356: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
+	77,  // 357: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
+	78,  // 358: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
+	79,  // 359: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
+	70,  // 360: quorate.cluster.v1.Command.sign_in_policy_set:type_name -> quorate.cluster.v1.SignInPolicySet
+	73,  // 361: quorate.cluster.v1.Command.sessions_seen:type_name -> quorate.cluster.v1.SessionsSeen
+	74,  // 362: quorate.cluster.v1.Command.access_end:type_name -> quorate.cluster.v1.AccessEnd
+	68,  // 363: quorate.cluster.v1.Command.account_wrong_codes:type_name -> quorate.cluster.v1.AccountWrongCodes
+	75,  // 364: quorate.cluster.v1.Command.console_key_set:type_name -> quorate.cluster.v1.ConsoleKey
+	133, // 365: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
+	134, // 366: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
+	316, // 367: quorate.cluster.v1.Command.quota_set:type_name -> quorate.cluster.v1.Quota
+	317, // 368: quorate.cluster.v1.Command.quota_remove:type_name -> quorate.cluster.v1.QuotaRemove
+	318, // 369: quorate.cluster.v1.Command.quota_reserve:type_name -> quorate.cluster.v1.QuotaReservation
+	319, // 370: quorate.cluster.v1.Command.quota_release:type_name -> quorate.cluster.v1.QuotaRelease
+	135, // 371: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
+	137, // 372: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
+	139, // 373: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
+	140, // 374: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
+	141, // 375: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
+	142, // 376: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
+	143, // 377: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
+	314, // 378: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
+	320, // 379: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
+	315, // 380: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
+	159, // 381: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
+	160, // 382: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
+	161, // 383: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
+	162, // 384: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
+	163, // 385: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
+	165, // 386: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
+	166, // 387: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
+	299, // 388: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
+	232, // 389: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
+	0,   // 390: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
+	164, // 391: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
+	30,  // 392: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
+	32,  // 393: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	34,  // 394: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 395: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	44,  // 396: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
+	353, // 397: quorate.cluster.v1.BackupEnd.coded_reason:type_name -> quorate.Message
+	38,  // 398: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
+	39,  // 399: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
+	353, // 400: quorate.cluster.v1.BackupReport.coded_summary:type_name -> quorate.Message
+	44,  // 401: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	46,  // 402: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	45,  // 403: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	49,  // 404: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	353, // 405: quorate.cluster.v1.PeerHeard.coded_silent:type_name -> quorate.Message
+	49,  // 406: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	44,  // 407: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	353, // 408: quorate.cluster.v1.ReplicaLeave.coded_cancel:type_name -> quorate.Message
+	48,  // 409: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	80,  // 410: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	93,  // 411: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	353, // 412: quorate.cluster.v1.NodeDown.coded_reason:type_name -> quorate.Message
+	109, // 413: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	94,  // 414: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	353, // 415: quorate.cluster.v1.PowerCut.coded_reason:type_name -> quorate.Message
+	353, // 416: quorate.cluster.v1.PowerFailed.coded_why:type_name -> quorate.Message
+	100, // 417: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	99,  // 418: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	112, // 419: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	113, // 420: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	13,  // 421: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	353, // 422: quorate.cluster.v1.VolumeAssign.coded_reason:type_name -> quorate.Message
+	117, // 423: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	115, // 424: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
+	353, // 425: quorate.cluster.v1.VolumeMove.coded_reason:type_name -> quorate.Message
+	120, // 426: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	145, // 427: quorate.cluster.v1.GroupAdd.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	129, // 428: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	124, // 429: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	122, // 430: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	17,  // 431: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	353, // 432: quorate.cluster.v1.GroupAnswer.coded_why:type_name -> quorate.Message
+	130, // 433: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	86,  // 434: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	83,  // 435: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	81,  // 436: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 437: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 438: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	353, // 439: quorate.cluster.v1.UpdateEnd.coded_why:type_name -> quorate.Message
+	353, // 440: quorate.cluster.v1.UpdateRan.coded_fault:type_name -> quorate.Message
+	87,  // 441: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	15,  // 442: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	153, // 443: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	353, // 444: quorate.cluster.v1.GroupAssign.coded_reason:type_name -> quorate.Message
+	152, // 445: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	149, // 446: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	353, // 447: quorate.cluster.v1.GroupSaveEnd.coded_reason:type_name -> quorate.Message
+	267, // 448: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	268, // 449: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	147, // 450: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	144, // 451: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	353, // 452: quorate.cluster.v1.CheckpointsEnd.coded_fault:type_name -> quorate.Message
+	145, // 453: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	272, // 454: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
+	350, // 455: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
+	273, // 456: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
+	351, // 457: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
+	353, // 458: quorate.cluster.v1.FillProgress.coded_fault:type_name -> quorate.Message
+	275, // 459: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
+	353, // 460: quorate.cluster.v1.GroupMove.coded_reason:type_name -> quorate.Message
+	90,  // 461: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	353, // 462: quorate.cluster.v1.MigrationStart.coded_balance:type_name -> quorate.Message
+	89,  // 463: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	353, // 464: quorate.cluster.v1.StorageMoveFail.coded_reason:type_name -> quorate.Message
+	353, // 465: quorate.cluster.v1.MigrationEnd.coded_reason:type_name -> quorate.Message
+	353, // 466: quorate.cluster.v1.MigrationCancel.coded_reason:type_name -> quorate.Message
+	353, // 467: quorate.cluster.v1.Note.coded_text:type_name -> quorate.Message
+	9,   // 468: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	293, // 469: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	98,  // 470: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	352, // 471: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	298, // 472: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 473: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	353, // 474: quorate.cluster.v1.DrainWaits.coded_why:type_name -> quorate.Message
+	353, // 475: quorate.cluster.v1.NodeHeld.coded_reason:type_name -> quorate.Message
+	313, // 476: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	19,  // 477: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
+	93,  // 478: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	112, // 479: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	114, // 480: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	120, // 481: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	91,  // 482: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	92,  // 483: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	130, // 484: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	30,  // 485: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	45,  // 486: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	48,  // 487: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	34,  // 488: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 489: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	28,  // 490: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	58,  // 491: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
+	60,  // 492: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
+	72,  // 493: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
+	44,  // 494: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	38,  // 495: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
+	96,  // 496: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	96,  // 497: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	117, // 498: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	274, // 499: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
+	354, // 500: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	354, // 501: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	354, // 502: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	355, // 503: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	355, // 504: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	356, // 505: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	506, // [506:506] is the sub-list for method output_type
+	506, // [506:506] is the sub-list for method input_type
+	506, // [506:506] is the sub-list for extension type_name
+	500, // [500:506] is the sub-list for extension extendee
+	0,   // [0:500] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }

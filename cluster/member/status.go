@@ -73,6 +73,7 @@ func (m *Member) QuorumInfo(s *pb.State) *apipb.QuorumInfo {
 	v, standing := m.Votes(), m.Standing()
 	q := &apipb.QuorumInfo{
 		Mode: cluster.ModeOf(s.Quorum.Mode), Have: int32(v.Have), Needed: int32(v.Needed), Total: int32(v.Total), Why: s.Quorum.Why,
+		CodedWhy: s.Quorum.CodedWhy,
 		Survives: int32(standing.Survives()), Leader: cluster.NodeName(s, m.LeaderNode()),
 		Witness: &apipb.Witness{State: "none"}, Votes: m.voteInfo(s, standing),
 	}

@@ -20,6 +20,8 @@ import (
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/names/namespb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -114,7 +116,7 @@ func (r *resolver) keys(all protoreflect.Map, kind namespb.Kind) error {
 			return false
 		}
 		if _, twice := found[name]; twice {
-			err = fmt.Errorf("%s is named twice", name)
+			err = catalog.NamedTwice.Err(name)
 			return false
 		}
 		found[name] = v
@@ -181,11 +183,11 @@ func find(have iter.Seq[string], kind namespb.Kind, text string) (name string, k
 		return same[0], true, nil
 	case len(same) > 1:
 		slices.Sort(same)
-		return "", false, fmt.Errorf("%q could be any of %s: write it exactly as it is", text, strings.Join(same, ", "))
+		return "", false, catalog.NameAmbiguous.Err(text, message.ListOf(same, ", "))
 	}
 	for _, r := range clean {
 		if !unicode.IsGraphic(r) {
-			return "", false, fmt.Errorf("the name %+q of a %s contains the invisible character %U: type it again", text, words[kind], r)
+			return "", false, catalog.NameInvisibleCharacter.Err(fmt.Sprintf("%+q", text), words[kind], fmt.Sprintf("%U", r))
 		}
 	}
 	return clean, false, nil

@@ -10,6 +10,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/names/namespb"
+	"quorate/internal/message/messagepb"
 )
 
 func state() *pb.State {
@@ -123,7 +124,7 @@ func TestEveryNameFieldIsAnnotated(t *testing.T) {
 		seen[m.FullName()] = true
 		for i := range m.Fields().Len() {
 			f := m.Fields().Get(i)
-			if f.Message() != nil && !f.IsMap() {
+			if f.Message() != nil && !f.IsMap() && !messagepb.IsCoded(f) {
 				look(f.Message())
 			}
 			is := f.Kind() == protoreflect.StringKind || f.IsMap()

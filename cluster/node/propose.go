@@ -39,8 +39,9 @@ func (m *part) ProposeAgain(ctx context.Context, cmd *pb.Command) (*pb.Result, e
 		if cluster.Has(s, cluster.MachineFormat) == nil {
 			cmd.AskedBy = access.CallerOf(ctx).AskedBy(m.id.NodeName)
 		}
+		cmd.Claim = claim.ID(ctx)
+		cmd = cluster.FitFormat(s, cmd)
 	})
-	cmd.Claim = claim.ID(ctx)
 	if err := m.db.Allowed(cmd); err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/peer"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -27,7 +28,7 @@ func (m *part) HTTPTo(id uint64) (*http.Client, string, error) {
 		}
 	})
 	if len(addrs) == 0 {
-		return nil, "", rpcerr.NotFoundf("there is no node %d", id)
+		return nil, "", rpcerr.NotFound(catalog.NodeUnknown.Err(id))
 	}
 	t := &http.Transport{
 		ForceAttemptHTTP2: true,

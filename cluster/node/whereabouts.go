@@ -17,6 +17,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/peer"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -209,10 +210,10 @@ func addressOn(own []*pb.NodeAddress, addr string) *pb.NodeAddress {
 // connection also gives the other node this node's address.
 func (m *part) Locate(ctx context.Context, id uint64, name, address string) error {
 	invalid := func() error {
-		return rpcerr.Invalidf("%q is not an address: write it as 192.168.100.12 or 192.168.100.12:7400", address)
+		return rpcerr.Invalid(catalog.NodeAddressInvalid.Err(address))
 	}
 	if id == m.id.NodeID {
-		return rpcerr.Invalidf("%s is the node that received this request, and knows its own addresses: specify another node", name)
+		return rpcerr.Invalid(catalog.OwnWhereabouts.Err(name))
 	}
 	var port uint64
 	m.db.View(func(s *pb.State) { port = s.Nodes[id].GetApiPort() })

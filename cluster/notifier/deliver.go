@@ -15,6 +15,7 @@ import (
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/notify"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/secret"
 )
 
@@ -89,6 +90,8 @@ type event struct {
 	Kind    string `json:"kind"`
 	Subject string `json:"subject"`
 	Text    string `json:"text"`
+	// CodedText is missing from an event of an older database format, and from a user's note.
+	CodedText *messagepb.Message `json:"coded_text,omitempty"`
 }
 
 // client does not follow redirects, which would change the POST into a GET and leak the token.
@@ -101,7 +104,7 @@ func post(ctx context.Context, t *pb.NotifyTarget, m *notify.Message) error {
 	e := m.Event
 	body, err := json.Marshal(payload{
 		ID: m.ID, Text: m.Subject, Cluster: m.Cluster.Name, ClusterID: m.Cluster.Id, Target: t.Name, Repeats: m.Repeats,
-		Event: event{e.Id, time.UnixMilli(e.AtMs).UTC().Format(time.RFC3339Nano), e.AtMs, e.Level, e.Kind, e.Subject, e.Text},
+		Event: event{e.Id, time.UnixMilli(e.AtMs).UTC().Format(time.RFC3339Nano), e.AtMs, e.Level, e.Kind, e.Subject, e.Text, e.CodedText},
 	})
 	if err != nil {
 		return err

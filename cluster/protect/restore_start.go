@@ -60,6 +60,9 @@ func (r reading) followCopy(
 	}
 	_ = r.out.Send(&apipb.BackupUpdate{Phase: "running", Point: r.info(), Name: to.Name, Started: true}) // ctx ends if the caller has left
 	return fill.Await(ctx, r.m.DB, to.Name, func(p *pb.FillProgress) {
-		_ = r.out.Send(&apipb.BackupUpdate{Phase: "restoring", Point: r.info(), Read: p.Done, Total: p.Total, Warning: p.Fault})
+		_ = r.out.Send(&apipb.BackupUpdate{
+			Phase: "restoring", Point: r.info(), Read: p.Done, Total: p.Total, Warning: p.Fault,
+			CodedWarning: p.CodedFault,
+		})
 	})
 }

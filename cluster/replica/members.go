@@ -9,6 +9,8 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/trust"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // Trust returns a copy of the database's certificate and key settings.
@@ -44,7 +46,8 @@ func (r *Database) Allowed(cmd *pb.Command) error {
 	var early error
 	r.View(func(s *pb.State) { early = cluster.Allowed(s, cmd) })
 	if early != nil {
-		return &RefusedError{&pb.Result{Code: pb.Code_CODE_REFUSED, Message: early.Error()}}
+		messageText := message.OfError(early)
+		return &RefusedError{&pb.Result{Code: pb.Code_CODE_REFUSED, Message: messageText.String(), CodedMessage: messagepb.Of(messageText)}}
 	}
 	return nil
 }

@@ -2,10 +2,11 @@ package replica
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // ProposeTimeout bounds the wait until a command is committed.
@@ -20,14 +21,20 @@ type Votes struct{ Have, Needed, Total int }
 // QuorumError reports that a command was not committed because there is no quorum.
 type QuorumError struct{ Votes }
 
-func (e *QuorumError) Error() string {
-	return fmt.Sprintf("no quorum: %d of %d votes are present, %d are needed", e.Have, e.Total, e.Needed)
+func (e *QuorumError) Error() string { return e.CodedText().String() }
+
+// CodedText implements message.Coded.
+func (e *QuorumError) CodedText() message.Text {
+	return catalog.NoQuorum.With(e.Have, e.Total, e.Needed)
 }
 
 // RefusedError is a command that the database refused.
 type RefusedError struct{ *pb.Result }
 
 func (e *RefusedError) Error() string { return e.Message }
+
+// CodedText implements message.Coded.
+func (e *RefusedError) CodedText() message.Text { return e.CodedMessage.Text(e.Message) }
 
 // IsRefused reports whether an error means that the command was definitely not applied.
 func IsRefused(err error) bool {

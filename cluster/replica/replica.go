@@ -9,13 +9,15 @@
 package replica
 
 import (
-	"fmt"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // Database is the local copy of the database. Consensus updates it, and it is safe for concurrent reads.
@@ -50,7 +52,8 @@ func (r *Database) Apply(index, term uint64, data []byte) (uint64, any, error) {
 	cmd := &pb.Command{}
 	if err := proto.Unmarshal(data, cmd); err != nil {
 		// Every node gets the same result, so the replicas stay identical.
-		return 0, &pb.Result{Code: pb.Code_CODE_INVALID, Message: fmt.Sprintf("entry %d is not a command: %v", index, err)}, nil
+		messageText := catalog.EntryNotACommand.With(index, message.OfError(err))
+		return 0, &pb.Result{Code: pb.Code_CODE_INVALID, Message: messageText.String(), CodedMessage: messagepb.Of(messageText)}, nil
 	}
 	res, err := r.Commit(cmd, term)
 	if err != nil {

@@ -8,15 +8,16 @@ package sanpath
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/notes"
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/disk"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // Report returns the paths of noded, and those of clusterd to other LUNs, in the order of LUNs and
@@ -54,15 +55,10 @@ func similar(a, b int64) bool { return max(a, b) < 2*min(a, b) || max(a, b)-min(
 // one back, between its report in the database and a new one.
 func Events(s *pb.State, node uint64, now []*pb.SanPath) (out []*pb.Command) {
 	name := cluster.NodeName(s, node)
-	note := func(level, kind, format string, a ...any) {
-		out = append(out, &pb.Command{
-			Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: kind, Subject: name, Text: fmt.Sprintf(format, a...)}},
-		})
-	}
 	was, is := lost(s, s.Nodes[node].GetFacts().GetSanPaths()), lost(s, now)
 	for _, portal := range slices.Sorted(maps.Keys(is)) {
 		if was[portal] == nil {
-			note(cluster.Warning, "san-path-lost", "%s has lost its path over %s to %s", name, portal, strings.Join(is[portal], ", "))
+			out = append(out, notes.Command(name, catalog.SANPathLost.With(name, portal, message.ListOf(is[portal], ", "))))
 		}
 	}
 	for _, portal := range slices.Sorted(maps.Keys(was)) {
@@ -70,7 +66,7 @@ func Events(s *pb.State, node uint64, now []*pb.SanPath) (out []*pb.Command) {
 			return p.Portal == portal && (p.State == string(disk.PathActive) || p.State == string(disk.PathReady))
 		}
 		if is[portal] == nil && slices.ContainsFunc(now, works) {
-			note(cluster.Info, "san-path-restored", "%s reaches the SAN over %s again", name, portal)
+			out = append(out, notes.Command(name, catalog.SANPathRestored.With(name, portal)))
 		}
 	}
 	return out

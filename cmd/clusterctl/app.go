@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,9 @@ import (
 	"golang.org/x/term"
 
 	"quorate/cluster/client"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
+	"quorate/internal/rpcerr"
 )
 
 // callTimeout limits one request to clusterd when --timeout is not given. Commands that show
@@ -64,7 +68,32 @@ func (a *app) execute(ctx context.Context, args []string) int {
 	}
 	code, text := client.Explain(err)
 	a.printError(text)
+	if a.asJSON() {
+		a.printErrorCode(err)
+	}
 	return code
+}
+
+// errorJSON follows the sentence of an error that has a code, on a line of its own.
+type errorJSON struct {
+	Error     string             `json:"error"`
+	CodedText *messagepb.Message `json:"coded_error"`
+	Field     string             `json:"field,omitempty"`
+	Action    string             `json:"action,omitempty"`
+}
+
+// printErrorCode writes to stderr, because a script may read stdout without checking the exit status.
+func (a *app) printErrorCode(err error) {
+	text := rpcerr.TextOf(err)
+	if !text.IsCoded() {
+		return
+	}
+	out := errorJSON{Error: text.String(), CodedText: messagepb.Of(text), Field: text.Field()}
+	if actions := catalog.English().Actions(text.Message()); len(actions) > 0 {
+		out.Action = actions[0].Command
+	}
+	line, _ := json.Marshal(out) // it has only texts and numbers
+	_ = printText(a.err, string(line)+"\n")
 }
 
 func (a *app) printError(text string) { _ = printText(a.err, "clusterctl: "+text+"\n") }

@@ -12,6 +12,7 @@ import (
 	"quorate/cluster/client"
 	"quorate/cluster/notify"
 	"quorate/internal/choice"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/quantity"
 )
 
@@ -105,10 +106,15 @@ type eventJSON struct {
 	Subject string `json:"subject"`
 	Text    string `json:"text"`
 	By      string `json:"by"`
+	// CodedText is missing from an event of an older database format, and from a user's note.
+	CodedText *messagepb.Message `json:"coded_text,omitempty"`
 }
 
 func newEventJSON(e *apipb.Event, zone *time.Location) eventJSON {
-	return eventJSON{e.Id, time.UnixMilli(e.AtMs).In(zone).Format(time.RFC3339Nano), e.AtMs, e.Level, e.Kind, e.Subject, e.Text, e.By}
+	return eventJSON{
+		ID: e.Id, At: time.UnixMilli(e.AtMs).In(zone).Format(time.RFC3339Nano), AtMs: e.AtMs, Level: e.Level, Kind: e.Kind,
+		Subject: e.Subject, Text: e.Text, By: e.By, CodedText: e.CodedText,
+	}
 }
 
 func (a *app) printEvent(e *apipb.Event) {

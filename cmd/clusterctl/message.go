@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"quorate/cluster/api/apipb"
+	"quorate/internal/message/messagepb"
 )
 
 // messageJSON renders an API message for -o json, with the keys listed in a message option in api.proto, or
@@ -44,8 +45,12 @@ func (m messageJSON) MarshalJSON() ([]byte, error) {
 		for _, f := range k.path[:last] {
 			in = in.Get(f).Message()
 		}
-		if f := k.path[last]; !k.optional || in.Has(f) {
+		f := k.path[last]
+		if !k.optional || in.Has(f) {
 			out = append(out, map[string]any{k.name: valueJSON(f, in.Get(f))})
+		}
+		if coded := messagepb.CodedField(f); coded != nil && in.Has(coded) {
+			out = append(out, map[string]any{"coded_" + k.name: valueJSON(coded, in.Get(coded))})
 		}
 	}
 	return out.MarshalJSON()
@@ -88,8 +93,9 @@ func keysOf(d protoreflect.MessageDescriptor, option protoreflect.ExtensionType)
 		keys = append(keys, k)
 	}
 	for i := 0; text == "" && i < d.Fields().Len(); i++ {
-		f := d.Fields().Get(i)
-		keys = append(keys, jsonKey{name: string(f.Name()), path: []protoreflect.FieldDescriptor{f}})
+		if f := d.Fields().Get(i); !messagepb.IsCoded(f) { // it follows its text
+			keys = append(keys, jsonKey{name: string(f.Name()), path: []protoreflect.FieldDescriptor{f}})
+		}
 	}
 	return keys, nil
 }
@@ -118,6 +124,9 @@ func valueJSON(f protoreflect.FieldDescriptor, v protoreflect.Value) any {
 		return compute(v)
 	}
 	one := func(v protoreflect.Value) any {
+		if messagepb.IsCoded(f) {
+			return v.Message().Interface() // without the keys that are empty
+		}
 		if inner, is := v.Interface().(protoreflect.Message); is {
 			return messageJSON{inner, apipb.E_Json}
 		}

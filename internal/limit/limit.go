@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"quorate/internal/fieldpb"
+	"quorate/internal/message/messagepb"
 )
 
 // Bytes returns the maximum length of a field's strings, or 0 if it declares none.
@@ -27,7 +28,7 @@ func LargestField(d protoreflect.MessageDescriptor) (largest int) {
 	for i := range d.Fields().Len() {
 		f := d.Fields().Get(i)
 		largest = max(largest, Bytes(f))
-		if f.Message() != nil {
+		if f.Message() != nil && !messagepb.IsCoded(f) {
 			largest = max(largest, LargestField(f.Message()))
 		}
 	}
@@ -84,7 +85,7 @@ func walk(m protoreflect.Message, prefix string, list listVisitor, value valueVi
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
-		if !m.Has(f) {
+		if !m.Has(f) || messagepb.IsCoded(f) { // a request may echo a response's code, which no handler reads
 			continue
 		}
 		if err := walkField(f, m.Get(f), prefix+string(f.Name()), list, value); err != nil {

@@ -79,17 +79,38 @@ func (e *Entry) Arity() int { return len(e.parameters) }
 // Template returns one of the entry's sentences.
 func (e *Entry) Template(p Part) Template { return e.templates[p] }
 
+// Words returns the entry's sentences and actions without their placeholders.
+func (e *Entry) Words() string {
+	var words []string
+	for _, t := range slices.Concat(e.templates[:], e.actions) {
+		words = append(words, t.Words())
+	}
+	return strings.Join(words, " ")
+}
+
 // With returns the entry's sentence with its values, in the order in which it first names them. A value is a string, a number, a
 // duration, a List, a Text, an error or a fmt.Stringer. A test of package catalog checks their number at every call.
 func (e *Entry) With(values ...any) Text {
-	m := Message{Code: e.Code, Field: e.Field, Values: make([]Value, len(e.parameters))}
-	english := make([]string, len(e.parameters))
+	m, english := e.bind(values)
+	shown := func(name string) string { return english[e.parameter(name)] }
+	return New(e.templates[Sentence].fill(filler{value: shown, actions: e.actions, command: shown}), m)
+}
+
+// Message is With for an entry whose sentence is not needed.
+func (e *Entry) Message(values ...any) Message {
+	m, _ := e.bind(values)
+	return m
+}
+
+// bind returns the entry's message, and the English of each of its values.
+func (e *Entry) bind(values []any) (m Message, english []string) {
+	m = Message{Code: e.Code, Field: e.Field, Values: make([]Value, len(e.parameters))}
+	english = make([]string, len(e.parameters))
 	for i, p := range e.parameters[:min(len(values), len(e.parameters))] {
 		m.Values[i], english[i] = valueOf(p.declared, values[i])
 		m.Values[i].Name = p.text
 	}
-	shown := func(name string) string { return english[e.parameter(name)] }
-	return New(e.templates[Sentence].fill(filler{value: shown, actions: e.actions, command: shown}), m)
+	return m, english
 }
 
 // Err is With for an error. It wraps the errors among the values, as %w does; pass OfError(err) to show one without wrapping it.
@@ -112,6 +133,9 @@ func valueOf(declared Type, x any) (v Value, english string) {
 		return x.value(), x.english
 	case error:
 		text := OfError(x)
+		return text.value(), text.english
+	case interface{ CodedText() Text }:
+		text := x.CodedText()
 		return text.value(), text.english
 	case List:
 		v = Value{Type: TypeText, Items: x.items}
@@ -163,6 +187,8 @@ type Renderer struct {
 	Translation func(code string, p Part) (Template, bool)
 	// Word translates a value of TypeWord, and the separator of a list.
 	Word func(string) string
+	// Text translates a value of TypeText, which may be a sentence of an older version.
+	Text func(string) string
 	// Flag returns what the user sets instead of a flag, which is given without its dashes.
 	Flag func(name string) string
 }
@@ -210,9 +236,11 @@ func (r Renderer) show(v Value) string {
 		word = func(text string) string { return text }
 	}
 	texts := slices.Clone(v.Texts())
-	if v.Type == TypeWord {
-		for i := range texts {
+	for i := range texts {
+		if v.Type == TypeWord {
 			texts[i] = word(texts[i])
+		} else if v.Type == TypeText && r.Text != nil {
+			texts[i] = r.Text(texts[i])
 		}
 	}
 	return strings.Join(texts, word(v.Text))

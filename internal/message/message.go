@@ -68,18 +68,6 @@ func (m Message) Walk(visit func(Message)) {
 	}
 }
 
-// Mentions reports whether the message has a value of the given type and text, at any depth.
-func (m Message) Mentions(t Type, name string) (found bool) {
-	m.Walk(func(inner Message) {
-		for _, v := range inner.Values {
-			for _, text := range v.Texts() {
-				found = found || v.Type == t && text == name
-			}
-		}
-	})
-	return found
-}
-
 // Texts returns the items of a list, or else the one text of the value.
 func (v Value) Texts() []string {
 	if len(v.Items) > 0 {
@@ -198,11 +186,16 @@ func Concat(parts ...Text) Text {
 	var english strings.Builder
 	var m Message
 	var last Text
-	coded := false
+	count, coded := 0, false
 	for _, part := range parts {
 		if !part.IsZero() {
 			english.WriteString(part.english)
-			m.Values = append(m.Values, part.value())
+			if inner := part.Message(); inner.Code == "" && inner.Field == "" {
+				m.Values = append(m.Values, inner.Values...)
+			} else {
+				m.Values = append(m.Values, Value{Type: TypeMessage, Message: &inner})
+			}
+			count++
 			coded = coded || part.IsCoded()
 			last = part
 		}
@@ -210,7 +203,7 @@ func Concat(parts ...Text) Text {
 	switch {
 	case !coded:
 		return Plain(english.String())
-	case len(m.Values) == 1:
+	case count == 1:
 		return last
 	}
 	return New(english.String(), m)

@@ -9,6 +9,15 @@ import (
 	"connectrpc.com/connect"
 )
 
+// Invalid returns the error of a request that is wrong whatever the state of the cluster.
+func Invalid(why error) error { return connect.NewError(connect.CodeInvalidArgument, why) }
+
+// Refused returns the error of a valid request that the current state of the cluster does not allow.
+func Refused(why error) error { return connect.NewError(connect.CodeFailedPrecondition, why) }
+
+// NotFound returns the error of a request that names something that does not exist.
+func NotFound(why error) error { return connect.NewError(connect.CodeNotFound, why) }
+
 // Invalidf returns an error for a request that is wrong whatever the state of the cluster.
 func Invalidf(format string, a ...any) error {
 	return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(format, a...))

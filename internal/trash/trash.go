@@ -31,7 +31,9 @@ import (
 	"time"
 
 	"quorate/internal/bounded"
+	"quorate/internal/catalog"
 	"quorate/internal/durable"
+	"quorate/internal/message"
 )
 
 // Dir is the name of the trash directory in the root of a volume. No VM can have that name.
@@ -106,18 +108,21 @@ type CheckpointInfo struct {
 }
 
 // String describes the entry for messages.
-func (e Entry) String() string {
+func (e Entry) String() string { return e.CodedText().String() }
+
+// CodedText is String with its code.
+func (e Entry) CodedText() message.Text {
 	switch e.Kind {
 	case Deleted:
-		return "the deleted VM " + e.Machine
+		return catalog.TrashedVM.With(e.Machine)
 	case Replaced:
-		return "the VM " + e.Machine + " as it was before a restore"
+		return catalog.TrashedReplacedVM.With(e.Machine)
 	case Disk:
-		return "the disk " + e.Disk.Path + " of " + e.Machine
+		return catalog.TrashedDisk.With(e.Disk.Path, e.Machine)
 	case Reverted:
-		return "the state of " + e.Machine + " before a revert"
+		return catalog.TrashedState.With(e.Machine)
 	}
-	return "an entry without a readable description"
+	return catalog.TrashedUnreadable.With()
 }
 
 // IDFor returns the ID for a key. A step that may be repeated after a crash uses it to find its own entry.

@@ -8,10 +8,12 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/migration"
 	"quorate/migration/migrationpb"
-
-	"google.golang.org/protobuf/proto"
 )
 
 // Limits of the control connection.
@@ -129,6 +131,9 @@ func carriageIn(c *migrationpb.Carriage) (migration.Carriage, error) {
 }
 
 // sayFailed returns the message that reports to the source that the target has failed.
-func sayFailed(reason string) *migrationpb.ToSource {
-	return &migrationpb.ToSource{Body: &migrationpb.ToSource_Failed{Failed: &migrationpb.Failed{Reason: reason}}}
+func sayFailed(reason message.Text) *migrationpb.ToSource {
+	return &migrationpb.ToSource{Body: &migrationpb.ToSource_Failed{Failed: &migrationpb.Failed{
+		Reason:      reason.String(),
+		CodedReason: messagepb.Of(reason),
+	}}}
 }

@@ -9,10 +9,12 @@ import (
 	"sync"
 	"time"
 
+	"go.uber.org/zap"
+
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/migration"
 	"quorate/migration/migrationpb"
-
-	"go.uber.org/zap"
 )
 
 // helloTimeout is how long a new connection may take to identify itself.
@@ -106,14 +108,14 @@ func (s *Server) Accept(conn net.Conn) {
 	case *migrationpb.Hello_Stream:
 		if err := s.stream(conn, hello.GetMigration()); err != nil {
 			s.c.Log.Warn("a stream of a migration was refused", zap.String("migration", hello.GetMigration()), zap.Error(err))
-			_ = writeFrame(conn, sayFailed(err.Error())) // the connection is closed anyway
+			_ = writeFrame(conn, sayFailed(message.OfError(err))) // the connection is closed anyway
 			_ = conn.Close()
 		}
 	case *migrationpb.Hello_Probe:
 		defer conn.Close()
 		if err := s.receiveProbe(conn, role.Probe.GetBytes()); err != nil {
 			s.c.Log.Warn("measuring a connection failed", zap.Error(err))
-			_ = writeFrame(conn, sayFailed(err.Error())) // the connection is closed anyway
+			_ = writeFrame(conn, sayFailed(message.OfError(err))) // the connection is closed anyway
 		}
 	default:
 		s.c.Log.Warn("a connection for a migration has an unknown purpose")
@@ -131,7 +133,7 @@ func (s *Server) receive(conn net.Conn, id string, o *migrationpb.Offer) {
 	}
 	s.mu.Unlock()
 	if twice {
-		_ = t.control.send(sayFailed("a migration with this ID is already running")) // the connection is closed anyway
+		_ = t.control.send(sayFailed(catalog.MigrationIDRunning.With())) // the connection is closed anyway
 		return
 	}
 	defer func() {

@@ -8,12 +8,14 @@ import (
 	"sync"
 	"time"
 
+	"go.uber.org/zap"
+
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/qmp"
 	"quorate/internal/socket"
 	"quorate/migration"
 	"quorate/migration/migrationpb"
-
-	"go.uber.org/zap"
 )
 
 // lingerTime is how long a target waits until its source closes the connection.
@@ -158,7 +160,7 @@ func (t *session) carryOut(ctx context.Context, e migration.TargetEffect) error 
 	case migration.SendGone:
 		return t.control.send(sayGone)
 	case migration.SendFailed:
-		return t.control.send(sayFailed(e.Reason))
+		return t.control.send(sayFailed(e.CodedReason.Or(e.Reason)))
 	case migration.KillTargetQEMU:
 		if q := t.qemu(); q != nil {
 			return q.Kill(ctx)
@@ -245,7 +247,8 @@ func (t *session) observe(ctx context.Context) {
 	})
 	t.wg.Go(func() {
 		if q.Wait(ctx) == nil {
-			t.tell(migration.TargetLost{Reason: "it crashed, was killed, or could not load the data"})
+			reason := catalog.TargetProcessLost.With()
+			t.tell(migration.TargetLost{Reason: reason.String(), CodedReason: reason})
 		}
 	})
 }
@@ -255,7 +258,8 @@ func (t *session) resumeVM(ctx context.Context) error {
 	err := cont(ctx, t.qemu())
 	t.watch.noteCommand()
 	if err != nil {
-		t.later = append(t.later, migration.ContinueFailed{Reason: err.Error()})
+		reason := message.OfError(err)
+		t.later = append(t.later, migration.ContinueFailed{Reason: reason.String(), CodedReason: reason})
 		return err
 	}
 	t.later = append(t.later, migration.TargetStatus{Run: migration.Running, Transfer: migration.TransferCompleted})

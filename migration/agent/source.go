@@ -9,11 +9,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.uber.org/zap"
+
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/qmp"
 	"quorate/migration"
 	"quorate/migration/migrationpb"
-
-	"go.uber.org/zap"
 )
 
 // tickEvery is the interval at which the state machines receive the current time.
@@ -90,6 +92,8 @@ type Result struct {
 	Carriage migration.Carriage
 	// Phases is the duration of each phase.
 	Phases map[migration.Phase]time.Duration
+	// CodedReason is Reason with its code.
+	CodedReason message.Text
 }
 
 // Source controls one migration on the source node.
@@ -165,7 +169,8 @@ func (s *Source) Run(ctx context.Context) Result {
 	s.wg.Go(func() { s.watch.run(ctx, func(r report) { s.look(ctx, r) }) })
 	s.wg.Go(func() {
 		if s.c.Machine.Wait(ctx) == nil {
-			s.tell(migration.SourceLost{Reason: "it was killed, crashed or shut down"})
+			reason := catalog.SourceProcessLost.With()
+			s.tell(migration.SourceLost{Reason: reason.String(), CodedReason: reason})
 		}
 	})
 	s.loop(ctx)
@@ -196,7 +201,8 @@ func (s *Source) loop(ctx context.Context) {
 		var in migration.SourceInput
 		select {
 		case <-ctx.Done():
-			s.result.Reason = "the node's agent ended: " + context.Cause(ctx).Error()
+			reason := catalog.MigrationAgentEnded.With(message.OfError(context.Cause(ctx)))
+			s.result.Reason, s.result.CodedReason = reason.String(), reason
 			return
 		case in = <-s.inputs:
 		case r := <-s.looks:
@@ -215,7 +221,8 @@ func (s *Source) loop(ctx context.Context) {
 			s.later = append(s.later, migration.Begin{PauseFirst: s.pauseFirst(ctx)})
 		}
 		if !started && time.Since(s.began) > qmp.DefaultTimeout {
-			s.result.Outcome, s.result.Reason = migration.StayedUnseen, "the VM's QEMU on the source does not answer; the migration did not start"
+			reason := catalog.SourceQEMUSilent.With()
+			s.result.Outcome, s.result.Reason, s.result.CodedReason = migration.StayedUnseen, reason.String(), reason
 			return
 		}
 	}
@@ -279,7 +286,7 @@ func (s *Source) advance(ctx context.Context, in migration.SourceInput) (over bo
 	for _, e := range effects {
 		s.log.Debug("step", zap.Stringer("phase", s.phase), zap.String("effect", fmt.Sprintf("%T", e)))
 		if f, ok := e.(migration.SourceFinished); ok {
-			s.result.Outcome, s.result.Reason = f.Outcome, f.Reason
+			s.result.Outcome, s.result.Reason, s.result.CodedReason = f.Outcome, f.Reason, f.CodedReason
 			over = true
 			continue
 		}

@@ -8,12 +8,14 @@ import (
 	"net"
 	"time"
 
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/qmp"
 	"quorate/migration"
 	"quorate/migration/migrationpb"
-
-	"go.uber.org/zap"
-	"google.golang.org/protobuf/proto"
 )
 
 // carryOut executes an effect of the state machine. Effects that may take long run in other
@@ -33,14 +35,16 @@ func (s *Source) carryOut(ctx context.Context, e migration.SourceEffect) {
 	case migration.StartTransfer:
 		if s.unpaused != nil {
 			// If the VM ran during the copy, its memory would arrive corrupted.
-			s.later = append(s.later, migration.TransferRefused{Reason: "the VM could not be paused: " + s.unpaused.Error()})
+			reason := catalog.PauseFailed.With(message.OfError(s.unpaused))
+			s.later = append(s.later, migration.TransferRefused{Reason: reason.String(), CodedReason: reason})
 			return
 		}
 		err = s.start(ctx, e)
 		s.begun.Store(!definitelyNotExecuted(err))
 		s.watch.noteCommand()
 		if definitelyNotExecuted(err) {
-			s.later = append(s.later, migration.TransferRefused{Reason: err.Error()})
+			reason := message.OfError(err)
+			s.later = append(s.later, migration.TransferRefused{Reason: reason.String(), CodedReason: reason})
 		}
 	case migration.SetPauseLimit:
 		err = s.qmp(ctx, func(m *qmp.Monitor) error {
@@ -95,7 +99,8 @@ func (s *Source) qmp(ctx context.Context, do func(*qmp.Monitor) error) error {
 func (s *Source) connect(ctx context.Context) {
 	conn, err := s.c.Dial(ctx)
 	if err != nil {
-		s.tell(migration.ControlLost{Reason: err.Error()})
+		reason := message.OfError(err)
+		s.tell(migration.ControlLost{Reason: reason.String(), CodedReason: reason})
 		return
 	}
 	c := &control{conn: conn}
@@ -104,7 +109,8 @@ func (s *Source) connect(ctx context.Context) {
 	hello := &migrationpb.Hello{Migration: s.c.ID, Role: &migrationpb.Hello_Offer{Offer: offer}}
 	if err := c.send(hello); err != nil {
 		_ = conn.Close() // err has the reason
-		s.tell(migration.ControlLost{Reason: err.Error()})
+		reason := message.OfError(err)
+		s.tell(migration.ControlLost{Reason: reason.String(), CodedReason: reason})
 		return
 	}
 	s.mu.Lock()
@@ -119,7 +125,8 @@ func (s *Source) connect(ctx context.Context) {
 	for {
 		var m migrationpb.ToSource
 		if err := readFrame(conn, silence, &m); err != nil {
-			s.tell(migration.ControlLost{Reason: err.Error()})
+			reason := message.OfError(err)
+			s.tell(migration.ControlLost{Reason: reason.String(), CodedReason: reason})
 			s.hangUp()
 			return
 		}
@@ -153,7 +160,8 @@ func inputFromTarget(m *migrationpb.ToSource) migration.SourceInput {
 	case *migrationpb.ToSource_Ready:
 		c, err := carriageIn(b.Ready.GetCarriage())
 		if err != nil {
-			return migration.TargetFailed{Reason: err.Error()}
+			reason := message.OfError(err)
+			return migration.TargetFailed{Reason: reason.String(), CodedReason: reason}
 		}
 		return migration.TargetReady{Carriage: c}
 	case *migrationpb.ToSource_Waiting:
@@ -165,7 +173,8 @@ func inputFromTarget(m *migrationpb.ToSource) migration.SourceInput {
 	case *migrationpb.ToSource_Gone:
 		return migration.TargetGone{}
 	case *migrationpb.ToSource_Failed:
-		return migration.TargetFailed{Reason: b.Failed.GetReason()}
+		reason := b.Failed.GetCodedReason().Text(b.Failed.GetReason())
+		return migration.TargetFailed{Reason: reason.String(), CodedReason: reason}
 	}
 	return nil // a ping, or a message of a newer version
 }
@@ -197,7 +206,8 @@ func (s *Source) propose(ctx context.Context) {
 	a, err := s.c.Switch(ctx)
 	in := migration.Answered{Answer: a}
 	if err != nil {
-		in.Reason = err.Error()
+		reason := message.OfError(err)
+		in.Reason, in.CodedReason = reason.String(), reason
 	}
 	s.tell(in)
 }

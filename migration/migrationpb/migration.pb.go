@@ -16,6 +16,7 @@ package migrationpb
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	messagepb "quorate/internal/message/messagepb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -1010,6 +1011,7 @@ func (*Gone) Descriptor() ([]byte, []int) {
 type Failed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Reason        string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3001,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1049,6 +1051,13 @@ func (x *Failed) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *Failed) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 type Opened struct {
@@ -1091,7 +1100,7 @@ var File_migration_migrationpb_migration_proto protoreflect.FileDescriptor
 
 const file_migration_migrationpb_migration_proto_rawDesc = "" +
 	"\n" +
-	"%migration/migrationpb/migration.proto\x12\x14quorate.migration.v1\"\xcf\x01\n" +
+	"%migration/migrationpb/migration.proto\x12\x14quorate.migration.v1\x1a(internal/message/messagepb/message.proto\"\xcf\x01\n" +
 	"\x05Hello\x12\x1c\n" +
 	"\tmigration\x18\x01 \x01(\tR\tmigration\x123\n" +
 	"\x05offer\x18\x02 \x01(\v2\x1b.quorate.migration.v1.OfferH\x00R\x05offer\x126\n" +
@@ -1142,9 +1151,10 @@ const file_migration_migrationpb_migration_proto_rawDesc = "" +
 	"\x04idle\x18\x01 \x01(\x01R\x04idle\"\b\n" +
 	"\x06Loaded\"\t\n" +
 	"\aRunning\"\x06\n" +
-	"\x04Gone\" \n" +
+	"\x04Gone\"V\n" +
 	"\x06Failed\x12\x16\n" +
-	"\x06reason\x18\x01 \x01(\tR\x06reason\"\b\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\x124\n" +
+	"\fcoded_reason\x18\xb9\x17 \x01(\v2\x10.quorate.MessageR\vcodedReason\"\b\n" +
 	"\x06OpenedB+Z)quorate/migration/migrationpb;migrationpbb\x06proto3"
 
 var (
@@ -1161,24 +1171,25 @@ func file_migration_migrationpb_migration_proto_rawDescGZIP() []byte {
 
 var file_migration_migrationpb_migration_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_migration_migrationpb_migration_proto_goTypes = []any{
-	(*Hello)(nil),    // 0: quorate.migration.v1.Hello
-	(*Probe)(nil),    // 1: quorate.migration.v1.Probe
-	(*Carriage)(nil), // 2: quorate.migration.v1.Carriage
-	(*Offer)(nil),    // 3: quorate.migration.v1.Offer
-	(*Stream)(nil),   // 4: quorate.migration.v1.Stream
-	(*ToTarget)(nil), // 5: quorate.migration.v1.ToTarget
-	(*ToSource)(nil), // 6: quorate.migration.v1.ToSource
-	(*Ping)(nil),     // 7: quorate.migration.v1.Ping
-	(*Run)(nil),      // 8: quorate.migration.v1.Run
-	(*Kill)(nil),     // 9: quorate.migration.v1.Kill
-	(*Ready)(nil),    // 10: quorate.migration.v1.Ready
-	(*Waiting)(nil),  // 11: quorate.migration.v1.Waiting
-	(*Probed)(nil),   // 12: quorate.migration.v1.Probed
-	(*Loaded)(nil),   // 13: quorate.migration.v1.Loaded
-	(*Running)(nil),  // 14: quorate.migration.v1.Running
-	(*Gone)(nil),     // 15: quorate.migration.v1.Gone
-	(*Failed)(nil),   // 16: quorate.migration.v1.Failed
-	(*Opened)(nil),   // 17: quorate.migration.v1.Opened
+	(*Hello)(nil),             // 0: quorate.migration.v1.Hello
+	(*Probe)(nil),             // 1: quorate.migration.v1.Probe
+	(*Carriage)(nil),          // 2: quorate.migration.v1.Carriage
+	(*Offer)(nil),             // 3: quorate.migration.v1.Offer
+	(*Stream)(nil),            // 4: quorate.migration.v1.Stream
+	(*ToTarget)(nil),          // 5: quorate.migration.v1.ToTarget
+	(*ToSource)(nil),          // 6: quorate.migration.v1.ToSource
+	(*Ping)(nil),              // 7: quorate.migration.v1.Ping
+	(*Run)(nil),               // 8: quorate.migration.v1.Run
+	(*Kill)(nil),              // 9: quorate.migration.v1.Kill
+	(*Ready)(nil),             // 10: quorate.migration.v1.Ready
+	(*Waiting)(nil),           // 11: quorate.migration.v1.Waiting
+	(*Probed)(nil),            // 12: quorate.migration.v1.Probed
+	(*Loaded)(nil),            // 13: quorate.migration.v1.Loaded
+	(*Running)(nil),           // 14: quorate.migration.v1.Running
+	(*Gone)(nil),              // 15: quorate.migration.v1.Gone
+	(*Failed)(nil),            // 16: quorate.migration.v1.Failed
+	(*Opened)(nil),            // 17: quorate.migration.v1.Opened
+	(*messagepb.Message)(nil), // 18: quorate.Message
 }
 var file_migration_migrationpb_migration_proto_depIdxs = []int32{
 	3,  // 0: quorate.migration.v1.Hello.offer:type_name -> quorate.migration.v1.Offer
@@ -1198,11 +1209,12 @@ var file_migration_migrationpb_migration_proto_depIdxs = []int32{
 	12, // 14: quorate.migration.v1.ToSource.probed:type_name -> quorate.migration.v1.Probed
 	11, // 15: quorate.migration.v1.ToSource.waiting:type_name -> quorate.migration.v1.Waiting
 	2,  // 16: quorate.migration.v1.Ready.carriage:type_name -> quorate.migration.v1.Carriage
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	18, // 17: quorate.migration.v1.Failed.coded_reason:type_name -> quorate.Message
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_migration_migrationpb_migration_proto_init() }

@@ -418,7 +418,7 @@ func (c *clusterd) proposeWithin(ctx context.Context, cmd *pb.Command) (*pb.Resu
 		res := &pb.Result{Code: pb.Code_CODE_REFUSED, Message: err.Error()}
 		return res, &refusedError{Result: res}
 	}
-	data := encode(cmd)
+	data := encode(cluster.FitFormat(c.db.State(), cmd))
 	s := c.w.e.signal()
 	var res *pb.Result
 	c.v.waiting[cmd.Id] = func(r *pb.Result) { res = r; s.fire() }

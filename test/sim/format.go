@@ -4,9 +4,13 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // formatOf returns the newest database format that the node's clusterd supports. Each restart of clusterd
@@ -51,10 +55,37 @@ func (a *admin) upgrade(c *clusterd) {
 	}
 }
 
-// formatCheck verifies that every node supports the database's format.
-type formatCheck struct{ w *world }
+// formatCheck verifies that every node supports the database's format, and that the database has the codes of its texts from
+// cluster.CodeFormat on, and none before.
+type formatCheck struct {
+	w        *world
+	commands int
+}
+
+// codesEvery is how often the codes are checked, in commands. Each check copies the database.
+const codesEvery = 16
+
+func (c *formatCheck) checkCodes(s *pb.State) {
+	if cluster.FormatOf(s) < cluster.CodeFormat {
+		stripped := proto.CloneOf(s)
+		messagepb.Strip(stripped)
+		if proto.Size(stripped) != proto.Size(s) {
+			c.w.fail("format", "the database of format %d has the code of a text, which an older node would not store", cluster.FormatOf(s))
+		}
+	}
+	for _, e := range s.Events[max(0, len(s.Events)-codesEvery):] {
+		rendered, _ := catalog.English().Render(e.CodedText.Text(e.Text).Message(), message.Sentence)
+		if rendered != e.Text {
+			c.w.fail("format", "the event %q has the code and the values of %q", e.Text, rendered)
+		}
+	}
+}
 
 func (c *formatCheck) applied(s *pb.State) {
+	c.commands++
+	if c.commands%codesEvery == 0 {
+		c.checkCodes(s)
+	}
 	if have := cluster.FormatOf(s); have != c.w.done.Format {
 		c.w.done.Format = have
 		for _, n := range c.w.nodes {

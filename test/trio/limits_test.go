@@ -18,6 +18,7 @@ import (
 	"quorate/cluster/client"
 	"quorate/internal/bounded"
 	"quorate/internal/limit"
+	"quorate/internal/message/messagepb"
 )
 
 // These caps are far above what a call needs, and far below what a cost that grows with the square of an input would need.
@@ -96,7 +97,7 @@ func limitedFields(d protoreflect.MessageDescriptor, above []protoreflect.FieldD
 		if limit.Bytes(f) > 0 || limit.Items(f) > 0 {
 			paths = append(paths, path)
 		}
-		if f.Message() != nil && !f.IsMap() {
+		if f.Message() != nil && !f.IsMap() && !messagepb.IsCoded(f) {
 			paths = append(paths, limitedFields(f.Message(), path)...)
 		}
 	}

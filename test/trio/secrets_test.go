@@ -31,6 +31,7 @@ import (
 	"quorate/disk/file"
 	"quorate/disk/journal"
 	"quorate/internal/fieldpb"
+	"quorate/internal/message/messagepb"
 	marked "quorate/internal/secret"
 )
 
@@ -212,7 +213,7 @@ func secretFieldsWithoutValue(d protoreflect.MessageDescriptor, instances []prot
 		}
 		if isSecret(f) && !hasSecret {
 			paths = append(paths, string(f.Name()))
-		} else if element.Message() != nil {
+		} else if element.Message() != nil && !messagepb.IsCoded(f) {
 			for _, below := range secretFieldsWithoutValue(element.Message(), inner) {
 				paths = append(paths, string(f.Name())+"."+below)
 			}
@@ -269,7 +270,7 @@ func fillSecrets(m protoreflect.Message) {
 			m.Mutable(f).List().Append(marker)
 		case isSecret(f):
 			m.Set(f, marker)
-		case f.Message() != nil && !f.IsList() && !f.IsMap():
+		case f.Message() != nil && !f.IsList() && !f.IsMap() && !messagepb.IsCoded(f):
 			fillSecrets(m.Mutable(f).Message())
 		}
 	}

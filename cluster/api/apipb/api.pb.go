@@ -17,6 +17,7 @@ import (
 	_ "quorate/cluster/access/accesspb"
 	_ "quorate/cluster/names/namespb"
 	_ "quorate/internal/fieldpb"
+	messagepb "quorate/internal/message/messagepb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -5411,7 +5412,9 @@ type UpdateInfo struct {
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`      // 0: no update has run
 	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // goes on, stopped, cancelled, done
 	Why           string                 `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`     // why the update stopped
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	Waits         string                 `protobuf:"bytes,4,opt,name=waits,proto3" json:"waits,omitempty"` // what the update is waiting for
+	CodedWaits    *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_waits,json=codedWaits,proto3" json:"coded_waits,omitempty"`
 	Command       string                 `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
 	SinceMs       int64                  `protobuf:"varint,6,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	EndedMs       int64                  `protobuf:"varint,7,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
@@ -5471,11 +5474,25 @@ func (x *UpdateInfo) GetWhy() string {
 	return ""
 }
 
+func (x *UpdateInfo) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
+}
+
 func (x *UpdateInfo) GetWaits() string {
 	if x != nil {
 		return x.Waits
 	}
 	return ""
+}
+
+func (x *UpdateInfo) GetCodedWaits() *messagepb.Message {
+	if x != nil {
+		return x.CodedWaits
+	}
+	return nil
 }
 
 func (x *UpdateInfo) GetCommand() string {
@@ -5988,6 +6005,7 @@ type BalanceMove struct {
 	From          string                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
 	To            string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
 	Why           string                 `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	Rule          string                 `protobuf:"bytes,5,opt,name=rule,proto3" json:"rule,omitempty"`              // the rule that caused the move, or empty
 	Refused       string                 `protobuf:"bytes,6,opt,name=refused,proto3" json:"refused,omitempty"`        // why the migration was not started
 	AtMs          int64                  `protobuf:"varint,7,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"` // the time within a recording
@@ -6051,6 +6069,13 @@ func (x *BalanceMove) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *BalanceMove) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
 }
 
 func (x *BalanceMove) GetRule() string {
@@ -6472,6 +6497,7 @@ type DrainItem struct {
 	How           string                 `protobuf:"bytes,3,opt,name=how,proto3" json:"how,omitempty"`   // live, "anew", off, start, hands, waits, cannot, stays
 	To            string                 `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"`     // node, or empty
 	Why           string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`   // why the item waits, cannot leave or stays
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6541,6 +6567,13 @@ func (x *DrainItem) GetWhy() string {
 	return ""
 }
 
+func (x *DrainItem) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
+}
+
 // DrainInfo is the status of a node's drain.
 type DrainInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6550,9 +6583,10 @@ type DrainInfo struct {
 	Force         string                 `protobuf:"bytes,4,opt,name=force,proto3" json:"force,omitempty"` // wait, stop, save
 	Shutdown      bool                   `protobuf:"varint,5,opt,name=shutdown,proto3" json:"shutdown,omitempty"`
 	Waits         string                 `protobuf:"bytes,6,opt,name=waits,proto3" json:"waits,omitempty"` // why the drain is blocked, or empty
-	Left          []string               `protobuf:"bytes,7,rep,name=left,proto3" json:"left,omitempty"`   // the groups and volumes that are still on the node
-	Away          []string               `protobuf:"bytes,8,rep,name=away,proto3" json:"away,omitempty"`   // VMs and volumes that were moved away
-	Held          []string               `protobuf:"bytes,9,rep,name=held,proto3" json:"held,omitempty"`   // VMs that start again when the node is resumed
+	CodedWaits    *messagepb.Message     `protobuf:"bytes,3006,opt,name=coded_waits,json=codedWaits,proto3" json:"coded_waits,omitempty"`
+	Left          []string               `protobuf:"bytes,7,rep,name=left,proto3" json:"left,omitempty"` // the groups and volumes that are still on the node
+	Away          []string               `protobuf:"bytes,8,rep,name=away,proto3" json:"away,omitempty"` // VMs and volumes that were moved away
+	Held          []string               `protobuf:"bytes,9,rep,name=held,proto3" json:"held,omitempty"` // VMs that start again when the node is resumed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6627,6 +6661,13 @@ func (x *DrainInfo) GetWaits() string {
 		return x.Waits
 	}
 	return ""
+}
+
+func (x *DrainInfo) GetCodedWaits() *messagepb.Message {
+	if x != nil {
+		return x.CodedWaits
+	}
+	return nil
 }
 
 func (x *DrainInfo) GetLeft() []string {
@@ -9295,7 +9336,8 @@ type BackupJobInfo struct {
 	Schedule      string                 `protobuf:"bytes,4,opt,name=schedule,proto3" json:"schedule,omitempty"` // empty for a manual backup
 	State         string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`       // waiting, running, done, failed, missed, cancelled
 	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`     // why the job waits or failed; for a completed job, a warning
-	Node          string                 `protobuf:"bytes,7,opt,name=node,proto3" json:"node,omitempty"`         // the node of the last attempt
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3006,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
+	Node          string                 `protobuf:"bytes,7,opt,name=node,proto3" json:"node,omitempty"` // the node of the last attempt
 	Attempts      uint32                 `protobuf:"varint,8,opt,name=attempts,proto3" json:"attempts,omitempty"`
 	QueuedMs      int64                  `protobuf:"varint,9,opt,name=queued_ms,json=queuedMs,proto3" json:"queued_ms,omitempty"`
 	BegunMs       int64                  `protobuf:"varint,10,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"` // start of the last attempt
@@ -9379,6 +9421,13 @@ func (x *BackupJobInfo) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *BackupJobInfo) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 func (x *BackupJobInfo) GetNode() string {
@@ -9591,20 +9640,22 @@ type TaskInfo struct {
 	// start, stop, save, migration, storage-move, storage-cleanup, checkpoint, revert, merge, backup, replication, restore, clone,
 	// checkpoint-clone, create, import, rename, template, delete, settings-change, disk-change, restart, reset, pause,
 	// resume, disk-copy, attach, verify or upload.
-	Operation     string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
-	Machine       string `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"` // empty for an upload
-	Detail        string `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`   // such as "to Volume2"
-	State         string `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`     // waiting, running, cancelling, done, failed, cancelled
-	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`   // why the task is waiting or has failed
-	By            string `protobuf:"bytes,7,opt,name=by,proto3" json:"by,omitempty"`           // the requesting user; empty: the cluster
-	Node          string `protobuf:"bytes,8,opt,name=node,proto3" json:"node,omitempty"`       // the node that runs the task
-	Done          int64  `protobuf:"varint,9,opt,name=done,proto3" json:"done,omitempty"`      // bytes done so far
-	Total         int64  `protobuf:"varint,10,opt,name=total,proto3" json:"total,omitempty"`   // 0: not known
-	Percent       uint32 `protobuf:"varint,11,opt,name=percent,proto3" json:"percent,omitempty"`
-	BegunMs       int64  `protobuf:"varint,12,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`
-	EndedMs       int64  `protobuf:"varint,13,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"` // 0: the task has not ended
-	CancelledBy   string `protobuf:"bytes,14,opt,name=cancelled_by,json=cancelledBy,proto3" json:"cancelled_by,omitempty"`
-	LeftMs        int64  `protobuf:"varint,1900,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"` // of a running disk-copy, at its speed so far; 0: unknown
+	Operation     string             `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
+	Machine       string             `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"` // empty for an upload
+	Detail        string             `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`   // such as "to Volume2"
+	CodedDetail   *messagepb.Message `protobuf:"bytes,3004,opt,name=coded_detail,json=codedDetail,proto3" json:"coded_detail,omitempty"`
+	State         string             `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`   // waiting, running, cancelling, done, failed, cancelled
+	Reason        string             `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"` // why the task is waiting or has failed
+	CodedReason   *messagepb.Message `protobuf:"bytes,3006,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
+	By            string             `protobuf:"bytes,7,opt,name=by,proto3" json:"by,omitempty"`         // the requesting user; empty: the cluster
+	Node          string             `protobuf:"bytes,8,opt,name=node,proto3" json:"node,omitempty"`     // the node that runs the task
+	Done          int64              `protobuf:"varint,9,opt,name=done,proto3" json:"done,omitempty"`    // bytes done so far
+	Total         int64              `protobuf:"varint,10,opt,name=total,proto3" json:"total,omitempty"` // 0: not known
+	Percent       uint32             `protobuf:"varint,11,opt,name=percent,proto3" json:"percent,omitempty"`
+	BegunMs       int64              `protobuf:"varint,12,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`
+	EndedMs       int64              `protobuf:"varint,13,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"` // 0: the task has not ended
+	CancelledBy   string             `protobuf:"bytes,14,opt,name=cancelled_by,json=cancelledBy,proto3" json:"cancelled_by,omitempty"`
+	LeftMs        int64              `protobuf:"varint,1900,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"` // of a running disk-copy, at its speed so far; 0: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9667,6 +9718,13 @@ func (x *TaskInfo) GetDetail() string {
 	return ""
 }
 
+func (x *TaskInfo) GetCodedDetail() *messagepb.Message {
+	if x != nil {
+		return x.CodedDetail
+	}
+	return nil
+}
+
 func (x *TaskInfo) GetState() string {
 	if x != nil {
 		return x.State
@@ -9679,6 +9737,13 @@ func (x *TaskInfo) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *TaskInfo) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 func (x *TaskInfo) GetBy() string {
@@ -10108,6 +10173,7 @@ type BackupPointInfo struct {
 	Namesake      bool                   `protobuf:"varint,1422,opt,name=namesake,proto3" json:"namesake,omitempty"`  // the cluster's VM of that name is a different one
 	Cluster       string                 `protobuf:"bytes,1423,opt,name=cluster,proto3" json:"cluster,omitempty"`     // the name of the cluster that created the restore point; empty: this cluster
 	Retained      string                 `protobuf:"bytes,1424,opt,name=retained,proto3" json:"retained,omitempty"`   // after a removal: why some of its space is still in use
+	CodedRetained *messagepb.Message     `protobuf:"bytes,4424,opt,name=coded_retained,json=codedRetained,proto3" json:"coded_retained,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10280,6 +10346,13 @@ func (x *BackupPointInfo) GetRetained() string {
 		return x.Retained
 	}
 	return ""
+}
+
+func (x *BackupPointInfo) GetCodedRetained() *messagepb.Message {
+	if x != nil {
+		return x.CodedRetained
+	}
+	return nil
 }
 
 type BackupDiskInfo struct {
@@ -11396,6 +11469,7 @@ type BackupUpdate struct {
 	Volume        string                 `protobuf:"bytes,7,opt,name=volume,proto3" json:"volume,omitempty"`
 	Replaces      bool                   `protobuf:"varint,8,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	Warning       string                 `protobuf:"bytes,9,opt,name=warning,proto3" json:"warning,omitempty"`
+	CodedWarning  *messagepb.Message     `protobuf:"bytes,3009,opt,name=coded_warning,json=codedWarning,proto3" json:"coded_warning,omitempty"`
 	DroppedDisks  []string               `protobuf:"bytes,1440,rep,name=dropped_disks,json=droppedDisks,proto3" json:"dropped_disks,omitempty"` // disks of the replaced VM that the restore point does not have
 	Trash         string                 `protobuf:"bytes,1441,opt,name=trash,proto3" json:"trash,omitempty"`                                   // the entry of the trash that has the replaced VM; empty: there is none
 	TrashKeepMs   int64                  `protobuf:"varint,1442,opt,name=trash_keep_ms,json=trashKeepMs,proto3" json:"trash_keep_ms,omitempty"` // how long the trash keeps an entry; 0: the trash is off
@@ -11500,6 +11574,13 @@ func (x *BackupUpdate) GetWarning() string {
 		return x.Warning
 	}
 	return ""
+}
+
+func (x *BackupUpdate) GetCodedWarning() *messagepb.Message {
+	if x != nil {
+		return x.CodedWarning
+	}
+	return nil
 }
 
 func (x *BackupUpdate) GetDroppedDisks() []string {
@@ -12878,8 +12959,10 @@ type ProblemInfo struct {
 	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`         // quorum, witness, node, version, watchdog, volume, path, san-path, space, machine, group, network, reserve, disarmed, update, devices, machine-type, capacity, stop-timeout
 	Subject       string                 `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`   // the name of the affected object; empty: the cluster
 	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	CodedText     *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_text,json=codedText,proto3" json:"coded_text,omitempty"`
 	Means         string                 `protobuf:"bytes,5,opt,name=means,proto3" json:"means,omitempty"`
 	Remedy        string                 `protobuf:"bytes,6,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	Action        string                 `protobuf:"bytes,7,opt,name=action,proto3" json:"action,omitempty"` // the command with which the remedy ends, if it has one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12942,6 +13025,13 @@ func (x *ProblemInfo) GetText() string {
 	return ""
 }
 
+func (x *ProblemInfo) GetCodedText() *messagepb.Message {
+	if x != nil {
+		return x.CodedText
+	}
+	return nil
+}
+
 func (x *ProblemInfo) GetMeans() string {
 	if x != nil {
 		return x.Means
@@ -12952,6 +13042,13 @@ func (x *ProblemInfo) GetMeans() string {
 func (x *ProblemInfo) GetRemedy() string {
 	if x != nil {
 		return x.Remedy
+	}
+	return ""
+}
+
+func (x *ProblemInfo) GetAction() string {
+	if x != nil {
+		return x.Action
 	}
 	return ""
 }
@@ -13470,8 +13567,10 @@ type ExplainResponse struct {
 	Group         *GroupInfo             `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Best          string                 `protobuf:"bytes,2,opt,name=best,proto3" json:"best,omitempty"` // the node on which the group would start; empty: none
 	Why           string                 `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	Nodes         []*NodeVerdict         `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty"` // the rejected nodes
 	Notes         []string               `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"` // other constraints on the group
+	CodedNotes    []*messagepb.Message   `protobuf:"bytes,3005,rep,name=coded_notes,json=codedNotes,proto3" json:"coded_notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13527,6 +13626,13 @@ func (x *ExplainResponse) GetWhy() string {
 	return ""
 }
 
+func (x *ExplainResponse) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
+}
+
 func (x *ExplainResponse) GetNodes() []*NodeVerdict {
 	if x != nil {
 		return x.Nodes
@@ -13541,10 +13647,18 @@ func (x *ExplainResponse) GetNotes() []string {
 	return nil
 }
 
+func (x *ExplainResponse) GetCodedNotes() []*messagepb.Message {
+	if x != nil {
+		return x.CodedNotes
+	}
+	return nil
+}
+
 type NodeVerdict struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Why           string                 `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"` // why the node was not chosen
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3002,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13591,6 +13705,13 @@ func (x *NodeVerdict) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *NodeVerdict) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
 }
 
 type PlanRequest struct {
@@ -13696,6 +13817,7 @@ type PlanItem struct {
 	From          string                 `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
 	To            string                 `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"` // empty: no node can take the group or volume
 	Why           string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	Off           bool                   `protobuf:"varint,6,opt,name=off,proto3" json:"off,omitempty"` // the group does not start on the new node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -13764,6 +13886,13 @@ func (x *PlanItem) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *PlanItem) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
 }
 
 func (x *PlanItem) GetOff() bool {
@@ -14142,6 +14271,7 @@ type NetworkInfo struct {
 	Metric         uint32                 `protobuf:"varint,4,opt,name=metric,proto3" json:"metric,omitempty"`
 	State          string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`   // up, partitioned, unavailable
 	Detail         string                 `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"` // which nodes cannot reach which
+	CodedDetail    *messagepb.Message     `protobuf:"bytes,3006,opt,name=coded_detail,json=codedDetail,proto3" json:"coded_detail,omitempty"`
 	Addresses      []*NetworkAddress      `protobuf:"bytes,7,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	MigrationOrder uint32                 `protobuf:"varint,8,opt,name=migration_order,json=migrationOrder,proto3" json:"migration_order,omitempty"` // 0: not designated for migrations
 	unknownFields  protoimpl.UnknownFields
@@ -14218,6 +14348,13 @@ func (x *NetworkInfo) GetDetail() string {
 		return x.Detail
 	}
 	return ""
+}
+
+func (x *NetworkInfo) GetCodedDetail() *messagepb.Message {
+	if x != nil {
+		return x.CodedDetail
+	}
+	return nil
 }
 
 func (x *NetworkInfo) GetAddresses() []*NetworkAddress {
@@ -18837,6 +18974,7 @@ type QuorumInfo struct {
 	State         string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"` // ok, at-risk, lost
 	Witness       *Witness               `protobuf:"bytes,6,opt,name=witness,proto3" json:"witness,omitempty"`
 	Why           string                 `protobuf:"bytes,7,opt,name=why,proto3" json:"why,omitempty"`
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3007,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	Survives      int32                  `protobuf:"varint,8,opt,name=survives,proto3" json:"survives,omitempty"`
 	Leader        string                 `protobuf:"bytes,9,opt,name=leader,proto3" json:"leader,omitempty"`
 	Votes         []*Vote                `protobuf:"bytes,30,rep,name=votes,proto3" json:"votes,omitempty"`                                // one for each member, voting or not
@@ -18922,6 +19060,13 @@ func (x *QuorumInfo) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *QuorumInfo) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
 }
 
 func (x *QuorumInfo) GetSurvives() int32 {
@@ -19116,6 +19261,7 @@ type NodeInfo struct {
 	Epoch              uint64                 `protobuf:"varint,8,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Addresses          []*Address             `protobuf:"bytes,9,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	Reason             string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason        *messagepb.Message     `protobuf:"bytes,3010,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	Version            string                 `protobuf:"bytes,11,opt,name=version,proto3" json:"version,omitempty"`
 	Accelerator        string                 `protobuf:"bytes,12,opt,name=accelerator,proto3" json:"accelerator,omitempty"`
 	AcceleratorNote    string                 `protobuf:"bytes,13,opt,name=accelerator_note,json=acceleratorNote,proto3" json:"accelerator_note,omitempty"`
@@ -19240,6 +19386,13 @@ func (x *NodeInfo) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *NodeInfo) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 func (x *NodeInfo) GetVersion() string {
@@ -19807,10 +19960,11 @@ func (x *VolumeUnmapInfo) GetFault() string {
 }
 
 type VolumeOnNode struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Node   string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	State  string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
-	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Node        string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	State       string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	Reason      string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	// How often operations on the node waited for a coordinator, and for how long.
 	Pauses         int64         `protobuf:"varint,130,opt,name=pauses,proto3" json:"pauses,omitempty"`
 	LastPauseMs    int64         `protobuf:"varint,131,opt,name=last_pause_ms,json=lastPauseMs,proto3" json:"last_pause_ms,omitempty"`
@@ -19869,6 +20023,13 @@ func (x *VolumeOnNode) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *VolumeOnNode) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 func (x *VolumeOnNode) GetPauses() int64 {
@@ -19954,42 +20115,45 @@ func (x *PauseCount) GetCount() uint32 {
 }
 
 type GroupInfo struct {
-	state              protoimpl.MessageState `protogen:"open.v1"`
-	Name               string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Type               string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
-	State              string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
-	Owner              string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
-	Epoch              uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Detail             string                 `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
-	Desired            string                 `protobuf:"bytes,7,opt,name=desired,proto3" json:"desired,omitempty"` // started, stopped
-	MigratingTo        string                 `protobuf:"bytes,8,opt,name=migrating_to,json=migratingTo,proto3" json:"migrating_to,omitempty"`
-	Volume             string                 `protobuf:"bytes,9,opt,name=volume,proto3" json:"volume,omitempty"`
-	MemoryMib          uint64                 `protobuf:"varint,10,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
-	StorageTo          string                 `protobuf:"bytes,152,opt,name=storage_to,json=storageTo,proto3" json:"storage_to,omitempty"` // the target volume of a storage move in progress
-	SavedMs            int64                  `protobuf:"varint,160,opt,name=saved_ms,json=savedMs,proto3" json:"saved_ms,omitempty"`      // when the VM's state was saved; 0: it has no saved state
-	SavedBytes         int64                  `protobuf:"varint,161,opt,name=saved_bytes,json=savedBytes,proto3" json:"saved_bytes,omitempty"`
-	SavedFault         string                 `protobuf:"bytes,162,opt,name=saved_fault,json=savedFault,proto3" json:"saved_fault,omitempty"` // why the saved state cannot be used
-	Policy             *PolicyInfo            `protobuf:"bytes,200,opt,name=policy,proto3" json:"policy,omitempty"`                           // unset for the cluster group
-	Resources          []*ResourceInfo        `protobuf:"bytes,260,rep,name=resources,proto3" json:"resources,omitempty"`
-	Watch              *WatchInfo             `protobuf:"bytes,320,opt,name=watch,proto3" json:"watch,omitempty"` // unset: the VM has no health checks
-	Ended              string                 `protobuf:"bytes,700,opt,name=ended,proto3" json:"ended,omitempty"` // how a stopped VM stopped: guest (it shut down), asked or late (its power was cut); empty: unknown
-	Cpus               uint32                 `protobuf:"varint,701,opt,name=cpus,proto3" json:"cpus,omitempty"`
-	NextMemoryMib      uint64                 `protobuf:"varint,702,opt,name=next_memory_mib,json=nextMemoryMib,proto3" json:"next_memory_mib,omitempty"` // the memory at the next start, if the settings were changed; 0: unchanged
-	NextCpus           uint32                 `protobuf:"varint,703,opt,name=next_cpus,json=nextCpus,proto3" json:"next_cpus,omitempty"`
-	Checkpoints        uint32                 `protobuf:"varint,1000,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                                // number of checkpoints
-	OldCheckpoint      string                 `protobuf:"bytes,1001,opt,name=old_checkpoint,json=oldCheckpoint,proto3" json:"old_checkpoint,omitempty"`        // the oldest checkpoint, if it is more than a week old
-	CheckpointBytes    int64                  `protobuf:"varint,1002,opt,name=checkpoint_bytes,json=checkpointBytes,proto3" json:"checkpoint_bytes,omitempty"` // size of the checkpoints when they were reported as large; otherwise 0
-	MergeFault         string                 `protobuf:"bytes,1003,opt,name=merge_fault,json=mergeFault,proto3" json:"merge_fault,omitempty"`                 // why deleted checkpoints cannot be merged
-	LostFiles          []string               `protobuf:"bytes,1440,rep,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`                    // files that were deleted while the VM runs with them
-	Tags               []string               `protobuf:"bytes,1700,rep,name=tags,proto3" json:"tags,omitempty"`
-	Guest              *GuestDetails          `protobuf:"bytes,1701,opt,name=guest,proto3" json:"guest,omitempty"`                                                          // unset: the VM is off, or its guest agent has not responded
-	MachineType        string                 `protobuf:"bytes,1620,opt,name=machine_type,json=machineType,proto3" json:"machine_type,omitempty"`                           // QEMU's machine type at the VM's next start; empty: unknown
-	MachineTypeFault   string                 `protobuf:"bytes,1621,opt,name=machine_type_fault,json=machineTypeFault,proto3" json:"machine_type_fault,omitempty"`          // on which nodes QEMU has deprecated or lacks that type
-	MissingDevices     []string               `protobuf:"bytes,1622,rep,name=missing_devices,json=missingDevices,proto3" json:"missing_devices,omitempty"`                  // the devices that a Windows VM should have and lacks
-	DevicesPending     bool                   `protobuf:"varint,1623,opt,name=devices_pending,json=devicesPending,proto3" json:"devices_pending,omitempty"`                 // the VM gets missing_devices at its next start
-	StopTimeoutIsShort bool                   `protobuf:"varint,2000,opt,name=stop_timeout_is_short,json=stopTimeoutIsShort,proto3" json:"stop_timeout_is_short,omitempty"` // a Windows VM has the default shutdown timeout of other guests
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	state                 protoimpl.MessageState `protogen:"open.v1"`
+	Name                  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Type                  string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
+	State                 string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	Owner                 string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	Epoch                 uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Detail                string                 `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
+	CodedDetail           *messagepb.Message     `protobuf:"bytes,3006,opt,name=coded_detail,json=codedDetail,proto3" json:"coded_detail,omitempty"`
+	Desired               string                 `protobuf:"bytes,7,opt,name=desired,proto3" json:"desired,omitempty"` // started, stopped
+	MigratingTo           string                 `protobuf:"bytes,8,opt,name=migrating_to,json=migratingTo,proto3" json:"migrating_to,omitempty"`
+	Volume                string                 `protobuf:"bytes,9,opt,name=volume,proto3" json:"volume,omitempty"`
+	MemoryMib             uint64                 `protobuf:"varint,10,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
+	StorageTo             string                 `protobuf:"bytes,152,opt,name=storage_to,json=storageTo,proto3" json:"storage_to,omitempty"` // the target volume of a storage move in progress
+	SavedMs               int64                  `protobuf:"varint,160,opt,name=saved_ms,json=savedMs,proto3" json:"saved_ms,omitempty"`      // when the VM's state was saved; 0: it has no saved state
+	SavedBytes            int64                  `protobuf:"varint,161,opt,name=saved_bytes,json=savedBytes,proto3" json:"saved_bytes,omitempty"`
+	SavedFault            string                 `protobuf:"bytes,162,opt,name=saved_fault,json=savedFault,proto3" json:"saved_fault,omitempty"` // why the saved state cannot be used
+	Policy                *PolicyInfo            `protobuf:"bytes,200,opt,name=policy,proto3" json:"policy,omitempty"`                           // unset for the cluster group
+	Resources             []*ResourceInfo        `protobuf:"bytes,260,rep,name=resources,proto3" json:"resources,omitempty"`
+	Watch                 *WatchInfo             `protobuf:"bytes,320,opt,name=watch,proto3" json:"watch,omitempty"` // unset: the VM has no health checks
+	Ended                 string                 `protobuf:"bytes,700,opt,name=ended,proto3" json:"ended,omitempty"` // how a stopped VM stopped: guest (it shut down), asked or late (its power was cut); empty: unknown
+	Cpus                  uint32                 `protobuf:"varint,701,opt,name=cpus,proto3" json:"cpus,omitempty"`
+	NextMemoryMib         uint64                 `protobuf:"varint,702,opt,name=next_memory_mib,json=nextMemoryMib,proto3" json:"next_memory_mib,omitempty"` // the memory at the next start, if the settings were changed; 0: unchanged
+	NextCpus              uint32                 `protobuf:"varint,703,opt,name=next_cpus,json=nextCpus,proto3" json:"next_cpus,omitempty"`
+	Checkpoints           uint32                 `protobuf:"varint,1000,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                                // number of checkpoints
+	OldCheckpoint         string                 `protobuf:"bytes,1001,opt,name=old_checkpoint,json=oldCheckpoint,proto3" json:"old_checkpoint,omitempty"`        // the oldest checkpoint, if it is more than a week old
+	CheckpointBytes       int64                  `protobuf:"varint,1002,opt,name=checkpoint_bytes,json=checkpointBytes,proto3" json:"checkpoint_bytes,omitempty"` // size of the checkpoints when they were reported as large; otherwise 0
+	MergeFault            string                 `protobuf:"bytes,1003,opt,name=merge_fault,json=mergeFault,proto3" json:"merge_fault,omitempty"`                 // why deleted checkpoints cannot be merged
+	CodedMergeFault       *messagepb.Message     `protobuf:"bytes,4003,opt,name=coded_merge_fault,json=codedMergeFault,proto3" json:"coded_merge_fault,omitempty"`
+	LostFiles             []string               `protobuf:"bytes,1440,rep,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"` // files that were deleted while the VM runs with them
+	Tags                  []string               `protobuf:"bytes,1700,rep,name=tags,proto3" json:"tags,omitempty"`
+	Guest                 *GuestDetails          `protobuf:"bytes,1701,opt,name=guest,proto3" json:"guest,omitempty"`                                                 // unset: the VM is off, or its guest agent has not responded
+	MachineType           string                 `protobuf:"bytes,1620,opt,name=machine_type,json=machineType,proto3" json:"machine_type,omitempty"`                  // QEMU's machine type at the VM's next start; empty: unknown
+	MachineTypeFault      string                 `protobuf:"bytes,1621,opt,name=machine_type_fault,json=machineTypeFault,proto3" json:"machine_type_fault,omitempty"` // on which nodes QEMU has deprecated or lacks that type
+	CodedMachineTypeFault *messagepb.Message     `protobuf:"bytes,4621,opt,name=coded_machine_type_fault,json=codedMachineTypeFault,proto3" json:"coded_machine_type_fault,omitempty"`
+	MissingDevices        []string               `protobuf:"bytes,1622,rep,name=missing_devices,json=missingDevices,proto3" json:"missing_devices,omitempty"`                  // the devices that a Windows VM should have and lacks
+	DevicesPending        bool                   `protobuf:"varint,1623,opt,name=devices_pending,json=devicesPending,proto3" json:"devices_pending,omitempty"`                 // the VM gets missing_devices at its next start
+	StopTimeoutIsShort    bool                   `protobuf:"varint,2000,opt,name=stop_timeout_is_short,json=stopTimeoutIsShort,proto3" json:"stop_timeout_is_short,omitempty"` // a Windows VM has the default shutdown timeout of other guests
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *GroupInfo) Reset() {
@@ -20062,6 +20226,13 @@ func (x *GroupInfo) GetDetail() string {
 		return x.Detail
 	}
 	return ""
+}
+
+func (x *GroupInfo) GetCodedDetail() *messagepb.Message {
+	if x != nil {
+		return x.CodedDetail
+	}
+	return nil
 }
 
 func (x *GroupInfo) GetDesired() string {
@@ -20197,6 +20368,13 @@ func (x *GroupInfo) GetMergeFault() string {
 	return ""
 }
 
+func (x *GroupInfo) GetCodedMergeFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedMergeFault
+	}
+	return nil
+}
+
 func (x *GroupInfo) GetLostFiles() []string {
 	if x != nil {
 		return x.LostFiles
@@ -20232,6 +20410,13 @@ func (x *GroupInfo) GetMachineTypeFault() string {
 	return ""
 }
 
+func (x *GroupInfo) GetCodedMachineTypeFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedMachineTypeFault
+	}
+	return nil
+}
+
 func (x *GroupInfo) GetMissingDevices() []string {
 	if x != nil {
 		return x.MissingDevices
@@ -20263,6 +20448,7 @@ type WatchInfo struct {
 	Limit         uint32                 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	PeriodMs      int64                  `protobuf:"varint,6,opt,name=period_ms,json=periodMs,proto3" json:"period_ms,omitempty"`
 	Detail        string                 `protobuf:"bytes,7,opt,name=detail,proto3" json:"detail,omitempty"` // which check has failed, and why no action is taken
+	CodedDetail   *messagepb.Message     `protobuf:"bytes,3007,opt,name=coded_detail,json=codedDetail,proto3" json:"coded_detail,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -20346,6 +20532,13 @@ func (x *WatchInfo) GetDetail() string {
 	return ""
 }
 
+func (x *WatchInfo) GetCodedDetail() *messagepb.Message {
+	if x != nil {
+		return x.CodedDetail
+	}
+	return nil
+}
+
 type WatchItem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	What          string                 `protobuf:"bytes,1,opt,name=what,proto3" json:"what,omitempty"`   // QEMU, guest agent, disk, or the name of a service
@@ -20407,6 +20600,7 @@ type ResourceInfo struct {
 	Needs           []string               `protobuf:"bytes,4,rep,name=needs,proto3" json:"needs,omitempty"` // each entry is a resource name, or alternatives separated by |
 	State           string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"` // offline, starting, online, stopping, failed
 	Detail          string                 `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
+	CodedDetail     *messagepb.Message     `protobuf:"bytes,3006,opt,name=coded_detail,json=codedDetail,proto3" json:"coded_detail,omitempty"`
 	Failures        uint32                 `protobuf:"varint,7,opt,name=failures,proto3" json:"failures,omitempty"` // within the period
 	Restarts        uint32                 `protobuf:"varint,8,opt,name=restarts,proto3" json:"restarts,omitempty"` // restarts allowed within the period
 	RestartPeriodMs int64                  `protobuf:"varint,9,opt,name=restart_period_ms,json=restartPeriodMs,proto3" json:"restart_period_ms,omitempty"`
@@ -20491,6 +20685,13 @@ func (x *ResourceInfo) GetDetail() string {
 		return x.Detail
 	}
 	return ""
+}
+
+func (x *ResourceInfo) GetCodedDetail() *messagepb.Message {
+	if x != nil {
+		return x.CodedDetail
+	}
+	return nil
 }
 
 func (x *ResourceInfo) GetFailures() uint32 {
@@ -21504,6 +21705,7 @@ type ShortageInfo struct {
 	Count         uint32                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
 	MemoryMib     uint64                 `protobuf:"varint,4,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
 	Text          string                 `protobuf:"bytes,5,opt,name=text,proto3" json:"text,omitempty"`
+	CodedText     *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_text,json=codedText,proto3" json:"coded_text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21571,6 +21773,13 @@ func (x *ShortageInfo) GetText() string {
 		return x.Text
 	}
 	return ""
+}
+
+func (x *ShortageInfo) GetCodedText() *messagepb.Message {
+	if x != nil {
+		return x.CodedText
+	}
+	return nil
 }
 
 type FailoverListRequest struct {
@@ -21668,6 +21877,7 @@ type FailoverInfo struct {
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	Profile       string                 `protobuf:"bytes,4,opt,name=profile,proto3" json:"profile,omitempty"`                 // the profile that defines the target durations
 	HeardMs       int64                  `protobuf:"varint,5,opt,name=heard_ms,json=heardMs,proto3" json:"heard_ms,omitempty"` // when the node was last heard from
 	FoundMs       int64                  `protobuf:"varint,6,opt,name=found_ms,json=foundMs,proto3" json:"found_ms,omitempty"` // when the node was declared dead
@@ -21731,6 +21941,13 @@ func (x *FailoverInfo) GetReason() string {
 	return ""
 }
 
+func (x *FailoverInfo) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
+}
+
 func (x *FailoverInfo) GetProfile() string {
 	if x != nil {
 		return x.Profile
@@ -21791,6 +22008,7 @@ type FailoverProofInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AtMs          int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	CodedText     *messagepb.Message     `protobuf:"bytes,3002,opt,name=coded_text,json=codedText,proto3" json:"coded_text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21837,6 +22055,13 @@ func (x *FailoverProofInfo) GetText() string {
 		return x.Text
 	}
 	return ""
+}
+
+func (x *FailoverProofInfo) GetCodedText() *messagepb.Message {
+	if x != nil {
+		return x.CodedText
+	}
+	return nil
 }
 
 type FailoverGroupInfo struct {
@@ -22006,6 +22231,7 @@ type RuleInfo struct {
 	Strict        bool                   `protobuf:"varint,3,opt,name=strict,proto3" json:"strict,omitempty"`
 	Groups        []string               `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
 	Broken        string                 `protobuf:"bytes,5,opt,name=broken,proto3" json:"broken,omitempty"` // how the rule is violated; empty if it is satisfied
+	CodedBroken   *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_broken,json=codedBroken,proto3" json:"coded_broken,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22073,6 +22299,13 @@ func (x *RuleInfo) GetBroken() string {
 		return x.Broken
 	}
 	return ""
+}
+
+func (x *RuleInfo) GetCodedBroken() *messagepb.Message {
+	if x != nil {
+		return x.CodedBroken
+	}
+	return nil
 }
 
 type Profile struct {
@@ -25909,9 +26142,11 @@ func (x *VmStartRequest) GetCheck() bool {
 type VmStartResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         *GroupInfo             `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	Node          string                 `protobuf:"bytes,2000,opt,name=node,proto3" json:"node,omitempty"`       // the node that was chosen
-	Why           string                 `protobuf:"bytes,2001,opt,name=why,proto3" json:"why,omitempty"`         // why that node is not the previous owner; empty: it is, or the caller has named it
+	Node          string                 `protobuf:"bytes,2000,opt,name=node,proto3" json:"node,omitempty"` // the node that was chosen
+	Why           string                 `protobuf:"bytes,2001,opt,name=why,proto3" json:"why,omitempty"`   // why that node is not the previous owner; empty: it is, or the caller has named it
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,5001,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	Warning       string                 `protobuf:"bytes,2002,opt,name=warning,proto3" json:"warning,omitempty"` // how the start puts that node beyond its limits; empty: the VM fits. With if_fits, the VM was not started
+	CodedWarning  *messagepb.Message     `protobuf:"bytes,5002,opt,name=coded_warning,json=codedWarning,proto3" json:"coded_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -25967,11 +26202,25 @@ func (x *VmStartResponse) GetWhy() string {
 	return ""
 }
 
+func (x *VmStartResponse) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
+}
+
 func (x *VmStartResponse) GetWarning() string {
 	if x != nil {
 		return x.Warning
 	}
 	return ""
+}
+
+func (x *VmStartResponse) GetCodedWarning() *messagepb.Message {
+	if x != nil {
+		return x.CodedWarning
+	}
+	return nil
 }
 
 type VmControlRequest struct {
@@ -26396,7 +26645,8 @@ type PeerInfo struct {
 	Bandwidth     uint64                 `protobuf:"varint,4,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"` // limit for transfers from each node to the peer, in bytes per second; 0: no limit
 	Sent          uint32                 `protobuf:"varint,5,opt,name=sent,proto3" json:"sent,omitempty"`           // number of VMs replicated to the peer
 	Received      uint32                 `protobuf:"varint,6,opt,name=received,proto3" json:"received,omitempty"`
-	Silent        string                 `protobuf:"bytes,7,opt,name=silent,proto3" json:"silent,omitempty"`                      // why the peer is unreachable; empty if it is reachable
+	Silent        string                 `protobuf:"bytes,7,opt,name=silent,proto3" json:"silent,omitempty"` // why the peer is unreachable; empty if it is reachable
+	CodedSilent   *messagepb.Message     `protobuf:"bytes,3007,opt,name=coded_silent,json=codedSilent,proto3" json:"coded_silent,omitempty"`
 	SilentMs      int64                  `protobuf:"varint,8,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"` // since when the peer has been unreachable
 	Unconfirmed   bool                   `protobuf:"varint,9,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`           // this cluster was down, and VMs wait until the peer responds
 	unknownFields protoimpl.UnknownFields
@@ -26480,6 +26730,13 @@ func (x *PeerInfo) GetSilent() string {
 		return x.Silent
 	}
 	return ""
+}
+
+func (x *PeerInfo) GetCodedSilent() *messagepb.Message {
+	if x != nil {
+		return x.CodedSilent
+	}
+	return nil
 }
 
 func (x *PeerInfo) GetSilentMs() int64 {
@@ -26769,9 +27026,10 @@ type ReplicaInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
 	Peer          string                 `protobuf:"bytes,2,opt,name=peer,proto3" json:"peer,omitempty"`
-	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`                 // this cluster's role: primary or standby
-	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`               // first-copy, current, late, leaving, ended, conflict
-	Detail        string                 `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`             // why restore points do not arrive
+	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`     // this cluster's role: primary or standby
+	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`   // first-copy, current, late, leaving, ended, conflict
+	Detail        string                 `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"` // why restore points do not arrive
+	CodedDetail   *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_detail,json=codedDetail,proto3" json:"coded_detail,omitempty"`
 	LagMs         int64                  `protobuf:"varint,6,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"` // the age of the newest restore point
 	EveryMs       int64                  `protobuf:"varint,7,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
 	KeepMs        int64                  `protobuf:"varint,8,opt,name=keep_ms,json=keepMs,proto3" json:"keep_ms,omitempty"`
@@ -26845,6 +27103,13 @@ func (x *ReplicaInfo) GetDetail() string {
 		return x.Detail
 	}
 	return ""
+}
+
+func (x *ReplicaInfo) GetCodedDetail() *messagepb.Message {
+	if x != nil {
+		return x.CodedDetail
+	}
+	return nil
 }
 
 func (x *ReplicaInfo) GetLagMs() int64 {
@@ -32098,13 +32363,16 @@ type MigrationUpdate struct {
 	Done          bool                   `protobuf:"varint,12,opt,name=done,proto3" json:"done,omitempty"`
 	Result        string                 `protobuf:"bytes,13,opt,name=result,proto3" json:"result,omitempty"` // completed, failed, cancelled, unknown
 	Reason        string                 `protobuf:"bytes,14,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3014,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	TotalMs       int64                  `protobuf:"varint,15,opt,name=total_ms,json=totalMs,proto3" json:"total_ms,omitempty"`
 	PauseUs       int64                  `protobuf:"varint,16,opt,name=pause_us,json=pauseUs,proto3" json:"pause_us,omitempty"`
 	QemuPauseMs   int64                  `protobuf:"varint,17,opt,name=qemu_pause_ms,json=qemuPauseMs,proto3" json:"qemu_pause_ms,omitempty"`
-	Waits         string                 `protobuf:"bytes,18,opt,name=waits,proto3" json:"waits,omitempty"`                                      // why the migration is queued
-	Carriage      string                 `protobuf:"bytes,19,opt,name=carriage,proto3" json:"carriage,omitempty"`                                // the transfer settings
-	Network       string                 `protobuf:"bytes,20,opt,name=network,proto3" json:"network,omitempty"`                                  // the network in use
-	Note          string                 `protobuf:"bytes,21,opt,name=note,proto3" json:"note,omitempty"`                                        // the last measure taken to make the copy converge
+	Waits         string                 `protobuf:"bytes,18,opt,name=waits,proto3" json:"waits,omitempty"` // why the migration is queued
+	CodedWaits    *messagepb.Message     `protobuf:"bytes,3018,opt,name=coded_waits,json=codedWaits,proto3" json:"coded_waits,omitempty"`
+	Carriage      string                 `protobuf:"bytes,19,opt,name=carriage,proto3" json:"carriage,omitempty"` // the transfer settings
+	Network       string                 `protobuf:"bytes,20,opt,name=network,proto3" json:"network,omitempty"`   // the network in use
+	Note          string                 `protobuf:"bytes,21,opt,name=note,proto3" json:"note,omitempty"`         // the last measure taken to make the copy converge
+	CodedNote     *messagepb.Message     `protobuf:"bytes,3021,opt,name=coded_note,json=codedNote,proto3" json:"coded_note,omitempty"`
 	PauseLimitMs  int64                  `protobuf:"varint,22,opt,name=pause_limit_ms,json=pauseLimitMs,proto3" json:"pause_limit_ms,omitempty"` // the pause that is allowed
 	Priority      uint32                 `protobuf:"varint,23,opt,name=priority,proto3" json:"priority,omitempty"`
 	AtMs          int64                  `protobuf:"varint,24,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"` // when the migration began or was requested
@@ -32240,6 +32508,13 @@ func (x *MigrationUpdate) GetReason() string {
 	return ""
 }
 
+func (x *MigrationUpdate) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
+}
+
 func (x *MigrationUpdate) GetTotalMs() int64 {
 	if x != nil {
 		return x.TotalMs
@@ -32268,6 +32543,13 @@ func (x *MigrationUpdate) GetWaits() string {
 	return ""
 }
 
+func (x *MigrationUpdate) GetCodedWaits() *messagepb.Message {
+	if x != nil {
+		return x.CodedWaits
+	}
+	return nil
+}
+
 func (x *MigrationUpdate) GetCarriage() string {
 	if x != nil {
 		return x.Carriage
@@ -32287,6 +32569,13 @@ func (x *MigrationUpdate) GetNote() string {
 		return x.Note
 	}
 	return ""
+}
+
+func (x *MigrationUpdate) GetCodedNote() *messagepb.Message {
+	if x != nil {
+		return x.CodedNote
+	}
+	return nil
 }
 
 func (x *MigrationUpdate) GetPauseLimitMs() int64 {
@@ -32619,6 +32908,7 @@ type Event struct {
 	Kind          string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`
 	Subject       string                 `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"`
 	Text          string                 `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
+	CodedText     *messagepb.Message     `protobuf:"bytes,3006,opt,name=coded_text,json=codedText,proto3" json:"coded_text,omitempty"`
 	By            string                 `protobuf:"bytes,7,opt,name=by,proto3" json:"by,omitempty"` // the requesting user; empty for an automatic action
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -32696,6 +32986,13 @@ func (x *Event) GetText() string {
 	return ""
 }
 
+func (x *Event) GetCodedText() *messagepb.Message {
+	if x != nil {
+		return x.CodedText
+	}
+	return nil
+}
+
 func (x *Event) GetBy() string {
 	if x != nil {
 		return x.By
@@ -32709,6 +33006,7 @@ type CheckpointRevertCheckResponse struct {
 	LosesMemory   bool                   `protobuf:"varint,2,opt,name=loses_memory,json=losesMemory,proto3" json:"loses_memory,omitempty"`   // the VM runs or is saved, and its current memory is lost
 	TrashKeepMs   int64                  `protobuf:"varint,3,opt,name=trash_keep_ms,json=trashKeepMs,proto3" json:"trash_keep_ms,omitempty"` // how long the trash keeps the current state of the VM's disks; 0: the state is lost
 	NotKept       string                 `protobuf:"bytes,4,opt,name=not_kept,json=notKept,proto3" json:"not_kept,omitempty"`                // why the trash does not keep that state
+	CodedNotKept  *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_not_kept,json=codedNotKept,proto3" json:"coded_not_kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -32769,6 +33067,13 @@ func (x *CheckpointRevertCheckResponse) GetNotKept() string {
 		return x.NotKept
 	}
 	return ""
+}
+
+func (x *CheckpointRevertCheckResponse) GetCodedNotKept() *messagepb.Message {
+	if x != nil {
+		return x.CodedNotKept
+	}
+	return nil
 }
 
 // TrashEntry is a VM, disk or disk state that a command has discarded.
@@ -33398,7 +33703,7 @@ var File_cluster_api_apipb_api_proto protoreflect.FileDescriptor
 
 const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
-	"\x1bcluster/api/apipb/api.proto\x12\x0equorate.api.v1\x1a$cluster/access/accesspb/access.proto\x1a!cluster/names/namespb/names.proto\x1a google/protobuf/descriptor.proto\x1a\x1cinternal/fieldpb/field.proto\"\xf4\x01\n" +
+	"\x1bcluster/api/apipb/api.proto\x12\x0equorate.api.v1\x1a$cluster/access/accesspb/access.proto\x1a!cluster/names/namespb/names.proto\x1a google/protobuf/descriptor.proto\x1a\x1cinternal/fieldpb/field.proto\x1a(internal/message/messagepb/message.proto\"\xf4\x01\n" +
 	"\tQuotaInfo\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x1d\n" +
 	"\n" +
@@ -33845,13 +34150,16 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06resume\x18\a \x01(\bR\x06resume\x12\x12\n" +
 	"\x04skip\x18\b \x01(\bR\x04skip\"\x13\n" +
 	"\x11UpdateShowRequest\"\x15\n" +
-	"\x13UpdateCancelRequest\"\xe0\x01\n" +
+	"\x13UpdateCancelRequest\"\xc4\x02\n" +
 	"\n" +
 	"UpdateInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x10\n" +
-	"\x03why\x18\x03 \x01(\tR\x03why\x12\x14\n" +
-	"\x05waits\x18\x04 \x01(\tR\x05waits\x12\x18\n" +
+	"\x03why\x18\x03 \x01(\tR\x03why\x12.\n" +
+	"\tcoded_why\x18\xbb\x17 \x01(\v2\x10.quorate.MessageR\bcodedWhy\x12\x14\n" +
+	"\x05waits\x18\x04 \x01(\tR\x05waits\x122\n" +
+	"\vcoded_waits\x18\xbc\x17 \x01(\v2\x10.quorate.MessageR\n" +
+	"codedWaits\x12\x18\n" +
 	"\acommand\x18\x05 \x01(\tR\acommand\x12\x19\n" +
 	"\bsince_ms\x18\x06 \x01(\x03R\asinceMs\x12\x19\n" +
 	"\bended_ms\x18\a \x01(\x03R\aendedMs\x124\n" +
@@ -33895,12 +34203,13 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x11BalanceRunRequest\x12\x14\n" +
 	"\x05apply\x18\x01 \x01(\bR\x05apply\"G\n" +
 	"\x12BalanceRunResponse\x121\n" +
-	"\x05moves\x18\x01 \x03(\v2\x1b.quorate.api.v1.BalanceMoveR\x05moves\"\xcc\x01\n" +
+	"\x05moves\x18\x01 \x03(\v2\x1b.quorate.api.v1.BalanceMoveR\x05moves\"\xfc\x01\n" +
 	"\vBalanceMove\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x10\n" +
-	"\x03why\x18\x04 \x01(\tR\x03why\x12\x12\n" +
+	"\x03why\x18\x04 \x01(\tR\x03why\x12.\n" +
+	"\tcoded_why\x18\xbc\x17 \x01(\v2\x10.quorate.MessageR\bcodedWhy\x12\x12\n" +
 	"\x04rule\x18\x05 \x01(\tR\x04rule\x12\x18\n" +
 	"\arefused\x18\x06 \x01(\tR\arefused\x12\x13\n" +
 	"\x05at_ms\x18\a \x01(\x03R\x04atMs:.ҵ\x18*at_ms? vm=group from to why rule? refused?\"z\n" +
@@ -33927,20 +34236,23 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x11NodeDrainResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12-\n" +
 	"\x04plan\x18\x02 \x03(\v2\x19.quorate.api.v1.DrainItemR\x04plan\x12(\n" +
-	"\x0fknows_deadlines\x18\xd0\x0f \x01(\bR\x0eknowsDeadlines\"\x86\x01\n" +
+	"\x0fknows_deadlines\x18\xd0\x0f \x01(\bR\x0eknowsDeadlines\"\xb6\x01\n" +
 	"\tDrainItem\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x10\n" +
 	"\x03how\x18\x03 \x01(\tR\x03how\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\tR\x02to\x12\x10\n" +
-	"\x03why\x18\x05 \x01(\tR\x03why:\x1dҵ\x18\x19name type=kind how to why\"\xd2\x01\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\x12.\n" +
+	"\tcoded_why\x18\xbd\x17 \x01(\v2\x10.quorate.MessageR\bcodedWhy:\x1dҵ\x18\x19name type=kind how to why\"\x86\x02\n" +
 	"\tDrainInfo\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12\x10\n" +
 	"\x03why\x18\x03 \x01(\tR\x03why\x12\x14\n" +
 	"\x05force\x18\x04 \x01(\tR\x05force\x12\x1a\n" +
 	"\bshutdown\x18\x05 \x01(\bR\bshutdown\x12\x14\n" +
-	"\x05waits\x18\x06 \x01(\tR\x05waits\x12\x12\n" +
+	"\x05waits\x18\x06 \x01(\tR\x05waits\x122\n" +
+	"\vcoded_waits\x18\xbe\x17 \x01(\v2\x10.quorate.MessageR\n" +
+	"codedWaits\x12\x12\n" +
 	"\x04left\x18\a \x03(\tR\x04left\x12\x12\n" +
 	"\x04away\x18\b \x03(\tR\x04away\x12\x12\n" +
 	"\x04held\x18\t \x03(\tR\x04held\"N\n" +
@@ -34178,14 +34490,15 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\vunscheduled\x18\x8d\v \x01(\tR\vunscheduled\"\x15\n" +
 	"\x13BackupStatusRequest\"R\n" +
 	"\x14BackupStatusResponse\x12:\n" +
-	"\bmachines\x18\x01 \x03(\v2\x1e.quorate.api.v1.BackupStandingR\bmachines\"\x8a\x03\n" +
+	"\bmachines\x18\x01 \x03(\v2\x1e.quorate.api.v1.BackupStandingR\bmachines\"\xc0\x03\n" +
 	"\rBackupJobInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x16\n" +
 	"\x06target\x18\x03 \x01(\tR\x06target\x12\x1a\n" +
 	"\bschedule\x18\x04 \x01(\tR\bschedule\x12\x14\n" +
 	"\x05state\x18\x05 \x01(\tR\x05state\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x12\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x124\n" +
+	"\fcoded_reason\x18\xbe\x17 \x01(\v2\x10.quorate.MessageR\vcodedReason\x12\x12\n" +
 	"\x04node\x18\a \x01(\tR\x04node\x12\x1a\n" +
 	"\battempts\x18\b \x01(\rR\battempts\x12\x1b\n" +
 	"\tqueued_ms\x18\t \x01(\x03R\bqueuedMs\x12\x19\n" +
@@ -34202,14 +34515,16 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x10TaskListResponse\x12.\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x18.quorate.api.v1.TaskInfoR\x05tasks\"\x1d\n" +
 	"\vTaskRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\"\xf3\x02\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\"\xdf\x03\n" +
 	"\bTaskInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x12\x18\n" +
 	"\amachine\x18\x03 \x01(\tR\amachine\x12\x16\n" +
-	"\x06detail\x18\x04 \x01(\tR\x06detail\x12\x14\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detail\x124\n" +
+	"\fcoded_detail\x18\xbc\x17 \x01(\v2\x10.quorate.MessageR\vcodedDetail\x12\x14\n" +
 	"\x05state\x18\x05 \x01(\tR\x05state\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x0e\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x124\n" +
+	"\fcoded_reason\x18\xbe\x17 \x01(\v2\x10.quorate.MessageR\vcodedReason\x12\x0e\n" +
 	"\x02by\x18\a \x01(\tR\x02by\x12\x12\n" +
 	"\x04node\x18\b \x01(\tR\x04node\x12\x12\n" +
 	"\x04done\x18\t \x01(\x03R\x04done\x12\x14\n" +
@@ -34238,7 +34553,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\tcancelled\x18\x01 \x01(\rR\tcancelled\"\x17\n" +
 	"\x15BackupProgressRequest\"K\n" +
 	"\x16BackupProgressResponse\x121\n" +
-	"\x04jobs\x18\x01 \x03(\v2\x1d.quorate.api.v1.BackupJobInfoR\x04jobs\"\xba\x04\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x1d.quorate.api.v1.BackupJobInfoR\x04jobs\"\xf4\x04\n" +
 	"\x0fBackupPointInfo\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -34261,7 +34576,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\tdirectory\x18\x8d\v \x01(\tR\tdirectory\x12\x1b\n" +
 	"\bnamesake\x18\x8e\v \x01(\bR\bnamesake\x12\x19\n" +
 	"\acluster\x18\x8f\v \x01(\tR\acluster\x12\x1b\n" +
-	"\bretained\x18\x90\v \x01(\tR\bretained\"|\n" +
+	"\bretained\x18\x90\v \x01(\tR\bretained\x128\n" +
+	"\x0ecoded_retained\x18\xc8\" \x01(\v2\x10.quorate.MessageR\rcodedRetained\"|\n" +
 	"\x0eBackupDiskInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x16\n" +
@@ -34348,7 +34664,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\amachine\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\amachine\x12\x1c\n" +
 	"\x03key\x18\x02 \x01(\tB\n" +
 	"\xa0\xb6\x18\x01\xa8\xb6\x18\x80\x80@R\x03key\"\x16\n" +
-	"\x14BackupUnlockResponse\"\x82\x04\n" +
+	"\x14BackupUnlockResponse\"\xba\x04\n" +
 	"\fBackupUpdate\x12\x14\n" +
 	"\x05phase\x18\x01 \x01(\tR\x05phase\x125\n" +
 	"\x05point\x18\x02 \x01(\v2\x1f.quorate.api.v1.BackupPointInfoR\x05point\x12\x12\n" +
@@ -34358,7 +34674,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04name\x18\x06 \x01(\tR\x04name\x12\x16\n" +
 	"\x06volume\x18\a \x01(\tR\x06volume\x12\x1a\n" +
 	"\breplaces\x18\b \x01(\bR\breplaces\x12\x18\n" +
-	"\awarning\x18\t \x01(\tR\awarning\x12$\n" +
+	"\awarning\x18\t \x01(\tR\awarning\x126\n" +
+	"\rcoded_warning\x18\xc1\x17 \x01(\v2\x10.quorate.MessageR\fcodedWarning\x12$\n" +
 	"\rdropped_disks\x18\xa0\v \x03(\tR\fdroppedDisks\x12\x15\n" +
 	"\x05trash\x18\xa1\v \x01(\tR\x05trash\x12#\n" +
 	"\rtrash_keep_ms\x18\xa2\v \x01(\x03R\vtrashKeepMs\x12\x19\n" +
@@ -34466,14 +34783,17 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06access\x18\x05 \x01(\tR\x06access\x12\x1d\n" +
 	"\n" +
 	"latency_us\x18\x06 \x01(\x03R\tlatencyUs\x12\x16\n" +
-	"\x06reason\x18\a \x01(\tR\x06reason:3ҵ\x18/node disk portal state access latency_us reason\"\x99\x01\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason:3ҵ\x18/node disk portal state access latency_us reason\"\xe3\x01\n" +
 	"\vProblemInfo\x12\x1a\n" +
 	"\bseverity\x18\x01 \x01(\tR\bseverity\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x18\n" +
 	"\asubject\x18\x03 \x01(\tR\asubject\x12\x12\n" +
-	"\x04text\x18\x04 \x01(\tR\x04text\x12\x14\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\x120\n" +
+	"\n" +
+	"coded_text\x18\xbc\x17 \x01(\v2\x10.quorate.MessageR\tcodedText\x12\x14\n" +
 	"\x05means\x18\x05 \x01(\tR\x05means\x12\x16\n" +
-	"\x06remedy\x18\x06 \x01(\tR\x06remedy\"\x9f\a\n" +
+	"\x06remedy\x18\x06 \x01(\tR\x06remedy\x12\x16\n" +
+	"\x06action\x18\a \x01(\tR\x06action\"\x9f\a\n" +
 	"\x0fGroupSetRequest\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12&\n" +
 	"\bpriority\x18\x02 \x01(\tB\x05\xa8\xb6\x18\x80\bH\x00R\bpriority\x88\x01\x01\x127\n" +
@@ -34517,27 +34837,32 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x06\xa8\xb6\x18\x80\bR\x04name\"\x14\n" +
 	"\x12RuleRemoveResponse\"1\n" +
 	"\x0eExplainRequest\x12\x1f\n" +
-	"\x05group\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x05group\"\xb1\x01\n" +
+	"\x05group\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x05group\"\x95\x02\n" +
 	"\x0fExplainResponse\x12/\n" +
 	"\x05group\x18\x01 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\x12\x12\n" +
 	"\x04best\x18\x02 \x01(\tR\x04best\x12\x10\n" +
-	"\x03why\x18\x03 \x01(\tR\x03why\x121\n" +
+	"\x03why\x18\x03 \x01(\tR\x03why\x12.\n" +
+	"\tcoded_why\x18\xbb\x17 \x01(\v2\x10.quorate.MessageR\bcodedWhy\x121\n" +
 	"\x05nodes\x18\x04 \x03(\v2\x1b.quorate.api.v1.NodeVerdictR\x05nodes\x12\x14\n" +
-	"\x05notes\x18\x05 \x03(\tR\x05notes\"3\n" +
+	"\x05notes\x18\x05 \x03(\tR\x05notes\x122\n" +
+	"\vcoded_notes\x18\xbd\x17 \x03(\v2\x10.quorate.MessageR\n" +
+	"codedNotes\"c\n" +
 	"\vNodeVerdict\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x10\n" +
-	"\x03why\x18\x02 \x01(\tR\x03why\"1\n" +
+	"\x03why\x18\x02 \x01(\tR\x03why\x12.\n" +
+	"\tcoded_why\x18\xba\x17 \x01(\v2\x10.quorate.MessageR\bcodedWhy\"1\n" +
 	"\vPlanRequest\x12\"\n" +
 	"\x04lost\x18\x01 \x03(\tB\x0e\x80\xb5\x18\x02\xa8\xb6\x18\x80\b\xb0\xb6\x18\xe8\aR\x04lost\"V\n" +
 	"\fPlanResponse\x12.\n" +
 	"\x05items\x18\x01 \x03(\v2\x18.quorate.api.v1.PlanItemR\x05items\x12\x16\n" +
-	"\x06quorum\x18\x02 \x01(\tR\x06quorum\"z\n" +
+	"\x06quorum\x18\x02 \x01(\tR\x06quorum\"\xaa\x01\n" +
 	"\bPlanItem\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\tR\x02to\x12\x10\n" +
-	"\x03why\x18\x05 \x01(\tR\x03why\x12\x10\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\x12.\n" +
+	"\tcoded_why\x18\xbd\x17 \x01(\v2\x10.quorate.MessageR\bcodedWhy\x12\x10\n" +
 	"\x03off\x18\x06 \x01(\bR\x03off\"\xc0\x01\n" +
 	"\x12VirtualNetworkInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -34569,14 +34894,15 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\anetwork\x18\x01 \x01(\v2\".quorate.api.v1.VirtualNetworkInfoR\anetwork\"<\n" +
 	"\x1bVirtualNetworkRemoveRequest\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\a\xa8\xb6\x18\x80\bR\x04name\"\x1e\n" +
-	"\x1cVirtualNetworkRemoveResponse\"\xfa\x01\n" +
+	"\x1cVirtualNetworkRemoveResponse\"\xb0\x02\n" +
 	"\vNetworkInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06subnet\x18\x02 \x01(\tR\x06subnet\x12\x12\n" +
 	"\x04role\x18\x03 \x01(\tR\x04role\x12\x16\n" +
 	"\x06metric\x18\x04 \x01(\rR\x06metric\x12\x14\n" +
 	"\x05state\x18\x05 \x01(\tR\x05state\x12\x16\n" +
-	"\x06detail\x18\x06 \x01(\tR\x06detail\x12<\n" +
+	"\x06detail\x18\x06 \x01(\tR\x06detail\x124\n" +
+	"\fcoded_detail\x18\xbe\x17 \x01(\v2\x10.quorate.MessageR\vcodedDetail\x12<\n" +
 	"\taddresses\x18\a \x03(\v2\x1e.quorate.api.v1.NetworkAddressR\taddresses\x12'\n" +
 	"\x0fmigration_order\x18\b \x01(\rR\x0emigrationOrder\"8\n" +
 	"\x0eNetworkAddress\x12\x12\n" +
@@ -34907,7 +35233,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"csvEnabled\x12\x16\n" +
 	"\x06format\x18n \x01(\rR\x06format\x12)\n" +
 	"\x10format_reachable\x18o \x01(\rR\x0fformatReachable\x12!\n" +
-	"\fformat_waits\x18p \x03(\tR\vformatWaits:\x13ҵ\x18\x0fname id address\"\x96\x03\n" +
+	"\fformat_waits\x18p \x03(\tR\vformatWaits:\x13ҵ\x18\x0fname id address\"\xc6\x03\n" +
 	"\n" +
 	"QuorumInfo\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x12\n" +
@@ -34916,7 +35242,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05total\x18\x04 \x01(\x05R\x05total\x12\x14\n" +
 	"\x05state\x18\x05 \x01(\tR\x05state\x121\n" +
 	"\awitness\x18\x06 \x01(\v2\x17.quorate.api.v1.WitnessR\awitness\x12\x10\n" +
-	"\x03why\x18\a \x01(\tR\x03why\x12\x1a\n" +
+	"\x03why\x18\a \x01(\tR\x03why\x12.\n" +
+	"\tcoded_why\x18\xbf\x17 \x01(\v2\x10.quorate.MessageR\bcodedWhy\x12\x1a\n" +
 	"\bsurvives\x18\b \x01(\x05R\bsurvives\x12\x16\n" +
 	"\x06leader\x18\t \x01(\tR\x06leader\x12*\n" +
 	"\x05votes\x18\x1e \x03(\v2\x14.quorate.api.v1.VoteR\x05votes\x12!\n" +
@@ -34932,7 +35259,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
 	"\x04host\x18\x03 \x01(\tR\x04host\x12\x14\n" +
-	"\x05share\x18n \x01(\tR\x05share\"\xd5\t\n" +
+	"\x05share\x18n \x01(\tR\x05share\"\x8b\n" +
+	"\n" +
 	"\bNodeInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -34944,7 +35272,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05epoch\x18\b \x01(\x04R\x05epoch\x125\n" +
 	"\taddresses\x18\t \x03(\v2\x17.quorate.api.v1.AddressR\taddresses\x12\x16\n" +
 	"\x06reason\x18\n" +
-	" \x01(\tR\x06reason\x12\x18\n" +
+	" \x01(\tR\x06reason\x124\n" +
+	"\fcoded_reason\x18\xc2\x17 \x01(\v2\x10.quorate.MessageR\vcodedReason\x12\x18\n" +
 	"\aversion\x18\v \x01(\tR\aversion\x12 \n" +
 	"\vaccelerator\x18\f \x01(\tR\vaccelerator\x12)\n" +
 	"\x10accelerator_note\x18\r \x01(\tR\x0facceleratorNote\x12\x1d\n" +
@@ -35009,11 +35338,12 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\tfenceable\x18\x02 \x01(\bR\tfenceable\x12#\n" +
 	"\rswept_percent\x18\x03 \x01(\rR\fsweptPercent\x12\x1a\n" +
 	"\bwithheld\x18\x04 \x01(\x03R\bwithheld\x12\x14\n" +
-	"\x05fault\x18\x05 \x01(\tR\x05fault\"\xb6\x02\n" +
+	"\x05fault\x18\x05 \x01(\tR\x05fault\"\xec\x02\n" +
 	"\fVolumeOnNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x17\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x124\n" +
+	"\fcoded_reason\x18\xbb\x17 \x01(\v2\x10.quorate.MessageR\vcodedReason\x12\x17\n" +
 	"\x06pauses\x18\x82\x01 \x01(\x03R\x06pauses\x12#\n" +
 	"\rlast_pause_ms\x18\x83\x01 \x01(\x03R\vlastPauseMs\x12)\n" +
 	"\x10longest_pause_ms\x18\x84\x01 \x01(\x03R\x0elongestPauseMs\x12>\n" +
@@ -35021,15 +35351,15 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"PauseCount\x12\x18\n" +
 	"\bup_to_ms\x18\x01 \x01(\x03R\x06upToMs\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\rR\x05count\"\xb4\n" +
-	"\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\"\xf5\v\n" +
 	"\tGroupInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
 	"\x05state\x18\x03 \x01(\tR\x05state\x12\x14\n" +
 	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x16\n" +
-	"\x06detail\x18\x06 \x01(\tR\x06detail\x12\x18\n" +
+	"\x06detail\x18\x06 \x01(\tR\x06detail\x124\n" +
+	"\fcoded_detail\x18\xbe\x17 \x01(\v2\x10.quorate.MessageR\vcodedDetail\x12\x18\n" +
 	"\adesired\x18\a \x01(\tR\adesired\x12!\n" +
 	"\fmigrating_to\x18\b \x01(\tR\vmigratingTo\x12\x16\n" +
 	"\x06volume\x18\t \x01(\tR\x06volume\x12\x1d\n" +
@@ -35054,16 +35384,18 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0eold_checkpoint\x18\xe9\a \x01(\tR\roldCheckpoint\x12*\n" +
 	"\x10checkpoint_bytes\x18\xea\a \x01(\x03R\x0fcheckpointBytes\x12 \n" +
 	"\vmerge_fault\x18\xeb\a \x01(\tR\n" +
-	"mergeFault\x12\x1e\n" +
+	"mergeFault\x12=\n" +
+	"\x11coded_merge_fault\x18\xa3\x1f \x01(\v2\x10.quorate.MessageR\x0fcodedMergeFault\x12\x1e\n" +
 	"\n" +
 	"lost_files\x18\xa0\v \x03(\tR\tlostFiles\x12\x13\n" +
 	"\x04tags\x18\xa4\r \x03(\tR\x04tags\x123\n" +
 	"\x05guest\x18\xa5\r \x01(\v2\x1c.quorate.api.v1.GuestDetailsR\x05guest\x12\"\n" +
 	"\fmachine_type\x18\xd4\f \x01(\tR\vmachineType\x12-\n" +
-	"\x12machine_type_fault\x18\xd5\f \x01(\tR\x10machineTypeFault\x12(\n" +
+	"\x12machine_type_fault\x18\xd5\f \x01(\tR\x10machineTypeFault\x12J\n" +
+	"\x18coded_machine_type_fault\x18\x8d$ \x01(\v2\x10.quorate.MessageR\x15codedMachineTypeFault\x12(\n" +
 	"\x0fmissing_devices\x18\xd6\f \x03(\tR\x0emissingDevices\x12(\n" +
 	"\x0fdevices_pending\x18\xd7\f \x01(\bR\x0edevicesPending\x122\n" +
-	"\x15stop_timeout_is_short\x18\xd0\x0f \x01(\bR\x12stopTimeoutIsShort:\xbb\x01ҵ\x18\"name type state detail owner epochڵ\x18\x1a* policy resources? watch?\xe2\xb5\x18s* desired migrating_to volume memory_mib cpus ended saved_ms saved_bytes saved_fault storage_to tags? guest? watch?\"\xce\x01\n" +
+	"\x15stop_timeout_is_short\x18\xd0\x0f \x01(\bR\x12stopTimeoutIsShort:\xbb\x01ҵ\x18\"name type state detail owner epochڵ\x18\x1a* policy resources? watch?\xe2\xb5\x18s* desired migrating_to volume memory_mib cpus ended saved_ms saved_bytes saved_fault storage_to tags? guest? watch?\"\x84\x02\n" +
 	"\tWatchInfo\x12/\n" +
 	"\x05items\x18\x01 \x03(\v2\x19.quorate.api.v1.WatchItemR\x05items\x12\x19\n" +
 	"\bafter_ms\x18\x02 \x01(\x03R\aafterMs\x12\x16\n" +
@@ -35071,17 +35403,19 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04used\x18\x04 \x01(\rR\x04used\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12\x1b\n" +
 	"\tperiod_ms\x18\x06 \x01(\x03R\bperiodMs\x12\x16\n" +
-	"\x06detail\x18\a \x01(\tR\x06detail\"5\n" +
+	"\x06detail\x18\a \x01(\tR\x06detail\x124\n" +
+	"\fcoded_detail\x18\xbf\x17 \x01(\v2\x10.quorate.MessageR\vcodedDetail\"5\n" +
 	"\tWatchItem\x12\x12\n" +
 	"\x04what\x18\x01 \x01(\tR\x04what\x12\x14\n" +
-	"\x05state\x18\x02 \x01(\tR\x05state\"\xd1\x05\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\"\x87\x06\n" +
 	"\fResourceInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12L\n" +
 	"\bsettings\x18\x03 \x03(\v2*.quorate.api.v1.ResourceInfo.SettingsEntryB\x04\xa0\xb6\x18\x02R\bsettings\x12\x14\n" +
 	"\x05needs\x18\x04 \x03(\tR\x05needs\x12\x14\n" +
 	"\x05state\x18\x05 \x01(\tR\x05state\x12\x16\n" +
-	"\x06detail\x18\x06 \x01(\tR\x06detail\x12\x1a\n" +
+	"\x06detail\x18\x06 \x01(\tR\x06detail\x124\n" +
+	"\fcoded_detail\x18\xbe\x17 \x01(\v2\x10.quorate.MessageR\vcodedDetail\x12\x1a\n" +
 	"\bfailures\x18\a \x01(\rR\bfailures\x12\x1a\n" +
 	"\brestarts\x18\b \x01(\rR\brestarts\x12*\n" +
 	"\x11restart_period_ms\x18\t \x01(\x03R\x0frestartPeriodMs\x12(\n" +
@@ -35185,22 +35519,25 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04cpus\x18\x05 \x01(\x04R\x04cpus\x12\x1d\n" +
 	"\n" +
 	"cpus_given\x18\x06 \x01(\x04R\tcpusGiven\x12\x1a\n" +
-	"\bmachines\x18\a \x01(\rR\bmachines\"\x83\x01\n" +
+	"\bmachines\x18\a \x01(\rR\bmachines\"\xb5\x01\n" +
 	"\fShortageInfo\x12\x12\n" +
 	"\x04lost\x18\x01 \x03(\tR\x04lost\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\rR\x05count\x12\x1d\n" +
 	"\n" +
 	"memory_mib\x18\x04 \x01(\x04R\tmemoryMib\x12\x12\n" +
-	"\x04text\x18\x05 \x01(\tR\x04text\"%\n" +
+	"\x04text\x18\x05 \x01(\tR\x04text\x120\n" +
+	"\n" +
+	"coded_text\x18\xbd\x17 \x01(\v2\x10.quorate.MessageR\tcodedText\"%\n" +
 	"\x13FailoverListRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\"R\n" +
 	"\x14FailoverListResponse\x12:\n" +
-	"\tfailovers\x18\x01 \x03(\v2\x1c.quorate.api.v1.FailoverInfoR\tfailovers\"\xcd\x03\n" +
+	"\tfailovers\x18\x01 \x03(\v2\x1c.quorate.api.v1.FailoverInfoR\tfailovers\"\x83\x04\n" +
 	"\fFailoverInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x18\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x124\n" +
+	"\fcoded_reason\x18\xbb\x17 \x01(\v2\x10.quorate.MessageR\vcodedReason\x12\x18\n" +
 	"\aprofile\x18\x04 \x01(\tR\aprofile\x12\x19\n" +
 	"\bheard_ms\x18\x05 \x01(\x03R\aheardMs\x12\x19\n" +
 	"\bfound_ms\x18\x06 \x01(\x03R\afoundMs\x12\x1b\n" +
@@ -35209,10 +35546,12 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06groups\x18\t \x03(\v2!.quorate.api.v1.FailoverGroupInfoR\x06groups\x12\x14\n" +
 	"\x05count\x18\n" +
 	" \x01(\rR\x05count\x126\n" +
-	"\x05parts\x18\v \x03(\v2 .quorate.api.v1.FailoverPartInfoR\x05parts:Pҵ\x18Lid node reason profile heard_ms found_ms fenced_ms proofs count groups parts\"<\n" +
+	"\x05parts\x18\v \x03(\v2 .quorate.api.v1.FailoverPartInfoR\x05parts:Pҵ\x18Lid node reason profile heard_ms found_ms fenced_ms proofs count groups parts\"n\n" +
 	"\x11FailoverProofInfo\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"\xae\x01\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x120\n" +
+	"\n" +
+	"coded_text\x18\xba\x17 \x01(\v2\x10.quorate.MessageR\tcodedText\"\xae\x01\n" +
 	"\x11FailoverGroupInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1b\n" +
@@ -35227,13 +35566,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\atook_ms\x18\x03 \x01(\x03R\x06tookMs\x12\x1b\n" +
 	"\ttarget_ms\x18\x04 \x01(\x03R\btargetMs\x12\x1d\n" +
 	"\n" +
-	"two_clocks\x18\x05 \x01(\bR\ttwoClocks\"\xa5\x01\n" +
+	"two_clocks\x18\x05 \x01(\bR\ttwoClocks\"\xdb\x01\n" +
 	"\bRuleInfo\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x06\xa8\xb6\x18\x80\bR\x04name\x12\x19\n" +
 	"\x04kind\x18\x02 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x04kind\x12\x16\n" +
 	"\x06strict\x18\x03 \x01(\bR\x06strict\x12'\n" +
 	"\x06groups\x18\x04 \x03(\tB\x0f\x80\xb5\x18\x03\xa8\xb6\x18\x80\b\xb0\xb6\x18\xa0\x9c\x01R\x06groups\x12\x1e\n" +
-	"\x06broken\x18\x05 \x01(\tB\x06\xa8\xb6\x18\x80\x80\x01R\x06broken\"\x90\x03\n" +
+	"\x06broken\x18\x05 \x01(\tB\x06\xa8\xb6\x18\x80\x80\x01R\x06broken\x124\n" +
+	"\fcoded_broken\x18\xbd\x17 \x01(\v2\x10.quorate.MessageR\vcodedBroken\"\x90\x03\n" +
 	"\aProfile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12*\n" +
 	"\x11raft_heartbeat_ms\x18\x02 \x01(\x03R\x0fraftHeartbeatMs\x12\x1f\n" +
@@ -35529,12 +35869,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12\x12\n" +
 	"\x04wait\x18\x02 \x01(\bR\x04wait\x121\n" +
 	"\x05place\x18\xd0\x0f \x01(\v2\x1a.quorate.api.v1.StartPlaceR\x05place\x12\x15\n" +
-	"\x05check\x18\xd1\x0f \x01(\bR\x05check\"\x85\x01\n" +
+	"\x05check\x18\xd1\x0f \x01(\bR\x05check\"\xed\x01\n" +
 	"\x0fVmStartResponse\x12/\n" +
 	"\x05group\x18\x01 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\x12\x13\n" +
 	"\x04node\x18\xd0\x0f \x01(\tR\x04node\x12\x11\n" +
-	"\x03why\x18\xd1\x0f \x01(\tR\x03why\x12\x19\n" +
-	"\awarning\x18\xd2\x0f \x01(\tR\awarning\"j\n" +
+	"\x03why\x18\xd1\x0f \x01(\tR\x03why\x12.\n" +
+	"\tcoded_why\x18\x89' \x01(\v2\x10.quorate.MessageR\bcodedWhy\x12\x19\n" +
+	"\awarning\x18\xd2\x0f \x01(\tR\awarning\x126\n" +
+	"\rcoded_warning\x18\x8a' \x01(\v2\x10.quorate.MessageR\fcodedWarning\"j\n" +
 	"\x10VmControlRequest\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12#\n" +
 	"\toperation\x18\x02 \x01(\tB\x05\xa8\xb6\x18\x80\bR\toperation\x12\x12\n" +
@@ -35563,7 +35905,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12\x12\n" +
 	"\x04wait\x18\x02 \x01(\bR\x04wait\"A\n" +
 	"\x0eVmSaveResponse\x12/\n" +
-	"\x05group\x18\x01 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\"\xf9\x01\n" +
+	"\x05group\x18\x01 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\"\xaf\x02\n" +
 	"\bPeerInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x16\n" +
@@ -35571,7 +35913,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\tbandwidth\x18\x04 \x01(\x04R\tbandwidth\x12\x12\n" +
 	"\x04sent\x18\x05 \x01(\rR\x04sent\x12\x1a\n" +
 	"\breceived\x18\x06 \x01(\rR\breceived\x12\x16\n" +
-	"\x06silent\x18\a \x01(\tR\x06silent\x12\x1b\n" +
+	"\x06silent\x18\a \x01(\tR\x06silent\x124\n" +
+	"\fcoded_silent\x18\xbf\x17 \x01(\v2\x10.quorate.MessageR\vcodedSilent\x12\x1b\n" +
 	"\tsilent_ms\x18\b \x01(\x03R\bsilentMs\x12 \n" +
 	"\vunconfirmed\x18\t \x01(\bR\vunconfirmed\"`\n" +
 	"\x11PeerEnrollRequest\x12(\n" +
@@ -35597,13 +35940,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"_bandwidth\"-\n" +
 	"\vPeerRequest\x12\x1e\n" +
 	"\x04name\x18\x01 \x01(\tB\n" +
-	"\x80\xb5\x18\xb8\b\xa8\xb6\x18\x80\bR\x04name\"\x9a\x02\n" +
+	"\x80\xb5\x18\xb8\b\xa8\xb6\x18\x80\bR\x04name\"\xd0\x02\n" +
 	"\vReplicaInfo\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x12\n" +
 	"\x04peer\x18\x02 \x01(\tR\x04peer\x12\x12\n" +
 	"\x04role\x18\x03 \x01(\tR\x04role\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12\x16\n" +
-	"\x06detail\x18\x05 \x01(\tR\x06detail\x12\x15\n" +
+	"\x06detail\x18\x05 \x01(\tR\x06detail\x124\n" +
+	"\fcoded_detail\x18\xbd\x17 \x01(\v2\x10.quorate.MessageR\vcodedDetail\x12\x15\n" +
 	"\x06lag_ms\x18\x06 \x01(\x03R\x05lagMs\x12\x19\n" +
 	"\bevery_ms\x18\a \x01(\x03R\aeveryMs\x12\x17\n" +
 	"\akeep_ms\x18\b \x01(\x03R\x06keepMs\x12\x14\n" +
@@ -36062,7 +36406,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x03_inB\x11\n" +
 	"\x0f_node_bandwidth\"U\n" +
 	"\x14MigrationSetResponse\x12=\n" +
-	"\bsettings\x18\x01 \x01(\v2!.quorate.api.v1.MigrationSettingsR\bsettings\"\x91\x06\n" +
+	"\bsettings\x18\x01 \x01(\v2!.quorate.api.v1.MigrationSettingsR\bsettings\"\xad\a\n" +
 	"\x0fMigrationUpdate\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x0e\n" +
 	"\x02vm\x18\x02 \x01(\tR\x02vm\x12\x12\n" +
@@ -36080,14 +36424,19 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"expectedMs\x12\x12\n" +
 	"\x04done\x18\f \x01(\bR\x04done\x12\x16\n" +
 	"\x06result\x18\r \x01(\tR\x06result\x12\x16\n" +
-	"\x06reason\x18\x0e \x01(\tR\x06reason\x12\x19\n" +
+	"\x06reason\x18\x0e \x01(\tR\x06reason\x124\n" +
+	"\fcoded_reason\x18\xc6\x17 \x01(\v2\x10.quorate.MessageR\vcodedReason\x12\x19\n" +
 	"\btotal_ms\x18\x0f \x01(\x03R\atotalMs\x12\x19\n" +
 	"\bpause_us\x18\x10 \x01(\x03R\apauseUs\x12\"\n" +
 	"\rqemu_pause_ms\x18\x11 \x01(\x03R\vqemuPauseMs\x12\x14\n" +
-	"\x05waits\x18\x12 \x01(\tR\x05waits\x12\x1a\n" +
+	"\x05waits\x18\x12 \x01(\tR\x05waits\x122\n" +
+	"\vcoded_waits\x18\xca\x17 \x01(\v2\x10.quorate.MessageR\n" +
+	"codedWaits\x12\x1a\n" +
 	"\bcarriage\x18\x13 \x01(\tR\bcarriage\x12\x18\n" +
 	"\anetwork\x18\x14 \x01(\tR\anetwork\x12\x12\n" +
-	"\x04note\x18\x15 \x01(\tR\x04note\x12$\n" +
+	"\x04note\x18\x15 \x01(\tR\x04note\x120\n" +
+	"\n" +
+	"coded_note\x18\xcd\x17 \x01(\v2\x10.quorate.MessageR\tcodedNote\x12$\n" +
 	"\x0epause_limit_ms\x18\x16 \x01(\x03R\fpauseLimitMs\x12\x1a\n" +
 	"\bpriority\x18\x17 \x01(\rR\bpriority\x12\x13\n" +
 	"\x05at_ms\x18\x18 \x01(\x03R\x04atMs:\xae\x01ҵ\x18Cvm from to phase bytes rounds rate remaining dirty_rate expected_msڵ\x18cid at_ms priority * network carriage waits note pause_limit_ms done result reason total_ms pause_us\"J\n" +
@@ -36110,22 +36459,25 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05group\x18\x04 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x05group\x12\x1d\n" +
 	"\x04node\x18\x05 \x01(\tB\t\x80\xb5\x18\x02\xa8\xb6\x18\x80\bR\x04node\x12!\n" +
 	"\x06volume\x18\x06 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\x12\x1b\n" +
-	"\x05level\x18\a \x01(\tB\x05\xa8\xb6\x18\x80\bR\x05level\"\x94\x01\n" +
+	"\x05level\x18\a \x01(\tB\x05\xa8\xb6\x18\x80\bR\x05level\"\xc6\x01\n" +
 	"\x05Event\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x14\n" +
 	"\x05level\x18\x03 \x01(\tR\x05level\x12\x12\n" +
 	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x18\n" +
 	"\asubject\x18\x05 \x01(\tR\asubject\x12\x12\n" +
-	"\x04text\x18\x06 \x01(\tR\x04text\x12\x0e\n" +
-	"\x02by\x18\a \x01(\tR\x02by\"\xa1\x01\n" +
+	"\x04text\x18\x06 \x01(\tR\x04text\x120\n" +
+	"\n" +
+	"coded_text\x18\xbe\x17 \x01(\v2\x10.quorate.MessageR\tcodedText\x12\x0e\n" +
+	"\x02by\x18\a \x01(\tR\x02by\"\xda\x01\n" +
 	"\x1dCheckpointRevertCheckResponse\x12\x1e\n" +
 	"\n" +
 	"checkpoint\x18\x01 \x01(\tR\n" +
 	"checkpoint\x12!\n" +
 	"\floses_memory\x18\x02 \x01(\bR\vlosesMemory\x12\"\n" +
 	"\rtrash_keep_ms\x18\x03 \x01(\x03R\vtrashKeepMs\x12\x19\n" +
-	"\bnot_kept\x18\x04 \x01(\tR\anotKept\"\xf4\x01\n" +
+	"\bnot_kept\x18\x04 \x01(\tR\anotKept\x127\n" +
+	"\x0ecoded_not_kept\x18\xbc\x17 \x01(\v2\x10.quorate.MessageR\fcodedNotKept\"\xf4\x01\n" +
 	"\n" +
 	"TrashEntry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
@@ -37031,7 +37383,8 @@ var file_cluster_api_apipb_api_proto_goTypes = []any{
 	nil,                                   // 515: quorate.api.v1.ResourceSetRequest.SettingsEntry
 	nil,                                   // 516: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
 	nil,                                   // 517: quorate.api.v1.MigrationFactsResponse.FilesEntry
-	(*descriptorpb.MessageOptions)(nil),   // 518: google.protobuf.MessageOptions
+	(*messagepb.Message)(nil),             // 518: quorate.Message
+	(*descriptorpb.MessageOptions)(nil),   // 519: google.protobuf.MessageOptions
 }
 var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	0,   // 0: quorate.api.v1.QuotaListResponse.quotas:type_name -> quorate.api.v1.QuotaInfo
@@ -37071,641 +37424,678 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	80,  // 34: quorate.api.v1.VmUsageInfo.use:type_name -> quorate.api.v1.Use
 	73,  // 35: quorate.api.v1.VmUsageInfo.traffic:type_name -> quorate.api.v1.VmTraffic
 	79,  // 36: quorate.api.v1.VmInventoryResponse.machines:type_name -> quorate.api.v1.VmInventoryEntry
-	85,  // 37: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
-	89,  // 38: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
-	72,  // 39: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
-	92,  // 40: quorate.api.v1.BalanceRunResponse.moves:type_name -> quorate.api.v1.BalanceMove
-	87,  // 41: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
-	92,  // 42: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
-	100, // 43: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
-	510, // 44: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
-	104, // 45: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
-	511, // 46: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
-	110, // 47: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
-	111, // 48: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
-	119, // 49: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
-	123, // 50: quorate.api.v1.BackupTargetSettings.archive:type_name -> quorate.api.v1.BackupArchive
-	122, // 51: quorate.api.v1.BackupTargetListResponse.targets:type_name -> quorate.api.v1.BackupTargetInfo
-	124, // 52: quorate.api.v1.BackupTargetAddRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
-	124, // 53: quorate.api.v1.BackupTargetSetRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
-	133, // 54: quorate.api.v1.BackupScheduleListResponse.schedules:type_name -> quorate.api.v1.BackupScheduleInfo
-	142, // 55: quorate.api.v1.BackupStatusResponse.machines:type_name -> quorate.api.v1.BackupStanding
-	149, // 56: quorate.api.v1.TaskListResponse.tasks:type_name -> quorate.api.v1.TaskInfo
-	145, // 57: quorate.api.v1.BackupJobsResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
-	145, // 58: quorate.api.v1.BackupProgressResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
-	158, // 59: quorate.api.v1.BackupPointInfo.disks:type_name -> quorate.api.v1.BackupDiskInfo
-	157, // 60: quorate.api.v1.BackupListResponse.points:type_name -> quorate.api.v1.BackupPointInfo
-	161, // 61: quorate.api.v1.BackupShowRequest.point:type_name -> quorate.api.v1.BackupChoice
-	161, // 62: quorate.api.v1.BackupFetchRequest.point:type_name -> quorate.api.v1.BackupChoice
-	157, // 63: quorate.api.v1.BackupFetchResponse.point:type_name -> quorate.api.v1.BackupPointInfo
-	161, // 64: quorate.api.v1.BackupRemoveRequest.point:type_name -> quorate.api.v1.BackupChoice
-	161, // 65: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
-	161, // 66: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
-	172, // 67: quorate.api.v1.BackupRestoreRequest.start:type_name -> quorate.api.v1.EarlyStart
-	394, // 68: quorate.api.v1.BackupRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
-	161, // 69: quorate.api.v1.BackupAttachRequest.point:type_name -> quorate.api.v1.BackupChoice
-	157, // 70: quorate.api.v1.BackupAttachResponse.point:type_name -> quorate.api.v1.BackupPointInfo
-	157, // 71: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
-	110, // 72: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
-	186, // 73: quorate.api.v1.ShutdownResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
-	189, // 74: quorate.api.v1.ShutdownPlanResponse.waves:type_name -> quorate.api.v1.ShutdownWave
-	192, // 75: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	299, // 76: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	300, // 77: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	303, // 78: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
-	305, // 79: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
-	306, // 80: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
-	310, // 81: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
-	336, // 82: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
-	219, // 83: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
-	213, // 84: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
-	192, // 85: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	335, // 86: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
-	328, // 87: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
-	84,  // 88: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
-	142, // 89: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
-	410, // 90: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	404, // 91: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	198, // 92: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
-	197, // 93: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
-	186, // 94: quorate.api.v1.StatusResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
-	201, // 95: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
-	201, // 96: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
-	200, // 97: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
-	200, // 98: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
-	310, // 99: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	335, // 100: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
-	335, // 101: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
-	310, // 102: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
-	209, // 103: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
-	212, // 104: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
-	214, // 105: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
-	512, // 106: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	213, // 107: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
-	220, // 108: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
-	299, // 109: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	226, // 110: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
-	227, // 111: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
-	239, // 112: quorate.api.v1.UserAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	239, // 113: quorate.api.v1.AccountInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	240, // 114: quorate.api.v1.AccountListResponse.accounts:type_name -> quorate.api.v1.AccountInfo
-	239, // 115: quorate.api.v1.AccountAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	239, // 116: quorate.api.v1.AccountSetRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	240, // 117: quorate.api.v1.OwnAccountResponse.account:type_name -> quorate.api.v1.AccountInfo
-	235, // 118: quorate.api.v1.LoginResponse.access:type_name -> quorate.api.v1.ConfigExportResponse
-	256, // 119: quorate.api.v1.DirectoryInfo.groups:type_name -> quorate.api.v1.DirectoryGroupInfo
-	239, // 120: quorate.api.v1.DirectoryGroupInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	255, // 121: quorate.api.v1.DirectoryListResponse.directories:type_name -> quorate.api.v1.DirectoryInfo
-	255, // 122: quorate.api.v1.DirectorySetRequest.directory:type_name -> quorate.api.v1.DirectoryInfo
-	239, // 123: quorate.api.v1.DirectoryGrantRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	239, // 124: quorate.api.v1.DirectoryLookupResponse.grants:type_name -> quorate.api.v1.GrantInfo
-	267, // 125: quorate.api.v1.DirectoryCheckResponse.results:type_name -> quorate.api.v1.DirectoryCheckResult
-	273, // 126: quorate.api.v1.SessionListResponse.sessions:type_name -> quorate.api.v1.SessionInfo
-	513, // 127: quorate.api.v1.SignInReportRequest.used_steps:type_name -> quorate.api.v1.SignInReportRequest.UsedStepsEntry
-	285, // 128: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
-	239, // 129: quorate.api.v1.AdministratorInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	294, // 130: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
-	295, // 131: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
-	219, // 132: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
-	302, // 133: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
-	301, // 134: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
-	11,  // 135: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
-	101, // 136: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
-	304, // 137: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
-	308, // 138: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
-	307, // 139: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
-	309, // 140: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
-	323, // 141: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
-	313, // 142: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
-	311, // 143: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
-	399, // 144: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
-	312, // 145: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
-	514, // 146: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
-	310, // 147: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	310, // 148: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	515, // 149: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
-	319, // 150: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
-	310, // 151: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	327, // 152: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
-	328, // 153: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
-	331, // 154: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
-	332, // 155: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
-	333, // 156: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
-	334, // 157: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
-	300, // 158: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	305, // 159: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
-	306, // 160: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	349, // 161: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
-	306, // 162: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	306, // 163: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	306, // 164: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	366, // 165: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
-	306, // 166: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	306, // 167: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	373, // 168: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	372, // 169: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	376, // 170: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
-	373, // 171: quorate.api.v1.VmImportRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	172, // 172: quorate.api.v1.VmImportRequest.start:type_name -> quorate.api.v1.EarlyStart
-	394, // 173: quorate.api.v1.VmImportRequest.place:type_name -> quorate.api.v1.StartPlace
-	378, // 174: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
-	379, // 175: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
-	394, // 176: quorate.api.v1.VmAddRequest.place:type_name -> quorate.api.v1.StartPlace
-	310, // 177: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
-	372, // 178: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	394, // 179: quorate.api.v1.VmStartRequest.place:type_name -> quorate.api.v1.StartPlace
-	310, // 180: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
-	310, // 181: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
-	310, // 182: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
-	310, // 183: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	410, // 184: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	404, // 185: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	414, // 186: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
-	172, // 187: quorate.api.v1.ReplicaFailoverRequest.start:type_name -> quorate.api.v1.EarlyStart
-	172, // 188: quorate.api.v1.ReplicaTestRequest.start:type_name -> quorate.api.v1.EarlyStart
-	414, // 189: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
-	310, // 190: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
-	420, // 191: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
-	310, // 192: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
-	310, // 193: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	310, // 194: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	435, // 195: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
-	439, // 196: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
-	440, // 197: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
-	441, // 198: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
-	442, // 199: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
-	443, // 200: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
-	444, // 201: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
-	445, // 202: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
-	438, // 203: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
-	436, // 204: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
-	447, // 205: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
-	452, // 206: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
-	453, // 207: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
-	450, // 208: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	455, // 209: quorate.api.v1.UploadListResponse.uploads:type_name -> quorate.api.v1.UploadInfo
-	450, // 210: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
-	450, // 211: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	310, // 212: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
-	448, // 213: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
-	449, // 214: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
-	447, // 215: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
-	437, // 216: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
-	475, // 217: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	478, // 218: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
-	516, // 219: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	517, // 220: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
-	481, // 221: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
-	489, // 222: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	475, // 223: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
-	475, // 224: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	486, // 225: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
-	497, // 226: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
-	394, // 227: quorate.api.v1.TrashRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
-	497, // 228: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
-	497, // 229: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
-	80,  // 230: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
-	73,  // 231: quorate.api.v1.LoadResponse.TrafficEntry.value:type_name -> quorate.api.v1.VmTraffic
-	518, // 232: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
-	518, // 233: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
-	518, // 234: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
-	7,   // 235: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
-	9,   // 236: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
-	253, // 237: quorate.api.v1.LoginService.Login:input_type -> quorate.api.v1.LoginRequest
-	241, // 238: quorate.api.v1.AccountService.AccountList:input_type -> quorate.api.v1.AccountListRequest
-	243, // 239: quorate.api.v1.AccountService.AccountAdd:input_type -> quorate.api.v1.AccountAddRequest
-	244, // 240: quorate.api.v1.AccountService.AccountSet:input_type -> quorate.api.v1.AccountSetRequest
-	245, // 241: quorate.api.v1.AccountService.AccountRemove:input_type -> quorate.api.v1.AccountRemoveRequest
-	247, // 242: quorate.api.v1.AccountService.OwnAccount:input_type -> quorate.api.v1.OwnAccountRequest
-	249, // 243: quorate.api.v1.AccountService.OwnPasswordSet:input_type -> quorate.api.v1.OwnPasswordSetRequest
-	251, // 244: quorate.api.v1.AccountService.OwnSecondFactorSet:input_type -> quorate.api.v1.OwnSecondFactorSetRequest
-	257, // 245: quorate.api.v1.AccountService.DirectoryList:input_type -> quorate.api.v1.DirectoryListRequest
-	259, // 246: quorate.api.v1.AccountService.DirectorySet:input_type -> quorate.api.v1.DirectorySetRequest
-	260, // 247: quorate.api.v1.AccountService.DirectoryRemove:input_type -> quorate.api.v1.DirectoryRemoveRequest
-	262, // 248: quorate.api.v1.AccountService.DirectoryGrant:input_type -> quorate.api.v1.DirectoryGrantRequest
-	263, // 249: quorate.api.v1.AccountService.DirectoryLookup:input_type -> quorate.api.v1.DirectoryLookupRequest
-	265, // 250: quorate.api.v1.AccountService.DirectoryCheck:input_type -> quorate.api.v1.DirectoryCheckRequest
-	259, // 251: quorate.api.v1.AccountService.DirectoryProbe:input_type -> quorate.api.v1.DirectorySetRequest
-	268, // 252: quorate.api.v1.AccountService.SignInPolicyShow:input_type -> quorate.api.v1.SignInPolicyShowRequest
-	269, // 253: quorate.api.v1.AccountService.SignInPolicySet:input_type -> quorate.api.v1.SignInPolicySetRequest
-	271, // 254: quorate.api.v1.AccountService.SessionList:input_type -> quorate.api.v1.SessionListRequest
-	274, // 255: quorate.api.v1.AccountService.SessionEnd:input_type -> quorate.api.v1.SessionEndRequest
-	275, // 256: quorate.api.v1.AccountService.SignInReport:input_type -> quorate.api.v1.SignInReportRequest
-	12,  // 257: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
-	18,  // 258: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
-	20,  // 259: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
-	24,  // 260: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
-	28,  // 261: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
-	30,  // 262: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
-	32,  // 263: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
-	34,  // 264: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
-	36,  // 265: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
-	40,  // 266: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
-	43,  // 267: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
-	47,  // 268: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
-	38,  // 269: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
-	54,  // 270: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
-	71,  // 271: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
-	56,  // 272: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
-	476, // 273: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
-	479, // 274: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
-	347, // 275: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
-	360, // 276: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
-	362, // 277: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
-	356, // 278: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
-	178, // 279: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
-	120, // 280: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
-	155, // 281: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
-	131, // 282: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
-	288, // 283: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
-	290, // 284: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
-	170, // 285: quorate.api.v1.NodeService.ImportRead:input_type -> quorate.api.v1.ImportReadRequest
-	61,  // 286: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
-	63,  // 287: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
-	67,  // 288: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
-	68,  // 289: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
-	69,  // 290: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
-	96,  // 291: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
-	98,  // 292: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
-	102, // 293: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
-	180, // 294: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
-	105, // 295: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
-	107, // 296: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
-	108, // 297: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
-	176, // 298: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
-	182, // 299: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
-	184, // 300: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
-	187, // 301: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
-	190, // 302: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
-	193, // 303: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
-	199, // 304: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
-	314, // 305: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
-	316, // 306: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
-	318, // 307: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
-	321, // 308: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
-	203, // 309: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
-	205, // 310: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
-	207, // 311: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
-	210, // 312: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
-	324, // 313: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
-	325, // 314: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
-	86,  // 315: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
-	87,  // 316: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
-	90,  // 317: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
-	93,  // 318: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
-	81,  // 319: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
-	82,  // 320: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
-	83,  // 321: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
-	329, // 322: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
-	195, // 323: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
-	337, // 324: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
-	338, // 325: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
-	341, // 326: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
-	343, // 327: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
-	345, // 328: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
-	347, // 329: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
-	369, // 330: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
-	350, // 331: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
-	358, // 332: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
-	352, // 333: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
-	364, // 334: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
-	354, // 335: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
-	367, // 336: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
-	371, // 337: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
-	375, // 338: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
-	380, // 339: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
-	382, // 340: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
-	384, // 341: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
-	386, // 342: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
-	388, // 343: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
-	390, // 344: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
-	392, // 345: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
-	395, // 346: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
-	400, // 347: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
-	397, // 348: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
-	402, // 349: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
-	428, // 350: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
-	405, // 351: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
-	407, // 352: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
-	408, // 353: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
-	409, // 354: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
-	409, // 355: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
-	411, // 356: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
-	413, // 357: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
-	416, // 358: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
-	413, // 359: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
-	413, // 360: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
-	417, // 361: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
-	418, // 362: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
-	421, // 363: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
-	423, // 364: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
-	424, // 365: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
-	424, // 366: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
-	498, // 367: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
-	500, // 368: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
-	502, // 369: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
-	504, // 370: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
-	426, // 371: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
-	430, // 372: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
-	470, // 373: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
-	432, // 374: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
-	434, // 375: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
-	451, // 376: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
-	462, // 377: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
-	464, // 378: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
-	466, // 379: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
-	468, // 380: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
-	58,  // 381: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
-	472, // 382: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
-	472, // 383: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
-	474, // 384: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
-	473, // 385: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
-	479, // 386: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
-	482, // 387: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
-	484, // 388: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
-	487, // 389: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
-	146, // 390: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
-	148, // 391: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
-	148, // 392: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
-	112, // 393: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
-	114, // 394: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
-	115, // 395: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
-	117, // 396: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
-	125, // 397: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
-	127, // 398: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
-	128, // 399: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
-	129, // 400: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
-	134, // 401: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
-	136, // 402: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
-	140, // 403: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
-	143, // 404: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
-	150, // 405: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
-	151, // 406: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
-	153, // 407: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
-	159, // 408: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
-	162, // 409: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
-	163, // 410: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
-	165, // 411: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
-	166, // 412: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
-	167, // 413: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
-	173, // 414: quorate.api.v1.ClusterService.BackupUnlock:input_type -> quorate.api.v1.BackupUnlockRequest
-	168, // 415: quorate.api.v1.ClusterService.BackupAttach:input_type -> quorate.api.v1.BackupAttachRequest
-	137, // 416: quorate.api.v1.ClusterService.BackupReport:input_type -> quorate.api.v1.BackupReportRequest
-	138, // 417: quorate.api.v1.ClusterService.BackupReportSet:input_type -> quorate.api.v1.BackupReportSetRequest
-	494, // 418: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
-	490, // 419: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
-	492, // 420: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
-	297, // 421: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
-	215, // 422: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
-	217, // 423: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
-	221, // 424: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
-	223, // 425: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
-	224, // 426: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
-	228, // 427: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
-	230, // 428: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
-	232, // 429: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
-	233, // 430: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
-	234, // 431: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
-	236, // 432: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
-	237, // 433: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
-	277, // 434: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
-	279, // 435: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
-	281, // 436: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
-	283, // 437: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
-	286, // 438: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
-	292, // 439: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
-	296, // 440: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
-	77,  // 441: quorate.api.v1.InventoryService.VmInventory:input_type -> quorate.api.v1.VmInventoryRequest
-	74,  // 442: quorate.api.v1.InventoryService.VmUsage:input_type -> quorate.api.v1.VmUsageRequest
-	452, // 443: quorate.api.v1.UploadService.UploadBegin:input_type -> quorate.api.v1.MediumStart
-	456, // 444: quorate.api.v1.UploadService.UploadWrite:input_type -> quorate.api.v1.UploadWriteRequest
-	457, // 445: quorate.api.v1.UploadService.UploadFinish:input_type -> quorate.api.v1.UploadFinishRequest
-	458, // 446: quorate.api.v1.UploadService.UploadList:input_type -> quorate.api.v1.UploadListRequest
-	460, // 447: quorate.api.v1.UploadService.UploadCancel:input_type -> quorate.api.v1.UploadCancelRequest
-	1,   // 448: quorate.api.v1.QuotaService.QuotaList:input_type -> quorate.api.v1.QuotaListRequest
-	3,   // 449: quorate.api.v1.QuotaService.QuotaSet:input_type -> quorate.api.v1.QuotaSetRequest
-	4,   // 450: quorate.api.v1.QuotaService.QuotaRemove:input_type -> quorate.api.v1.QuotaRemoveRequest
-	8,   // 451: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
-	10,  // 452: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
-	254, // 453: quorate.api.v1.LoginService.Login:output_type -> quorate.api.v1.LoginResponse
-	242, // 454: quorate.api.v1.AccountService.AccountList:output_type -> quorate.api.v1.AccountListResponse
-	240, // 455: quorate.api.v1.AccountService.AccountAdd:output_type -> quorate.api.v1.AccountInfo
-	240, // 456: quorate.api.v1.AccountService.AccountSet:output_type -> quorate.api.v1.AccountInfo
-	246, // 457: quorate.api.v1.AccountService.AccountRemove:output_type -> quorate.api.v1.AccountRemoveResponse
-	248, // 458: quorate.api.v1.AccountService.OwnAccount:output_type -> quorate.api.v1.OwnAccountResponse
-	250, // 459: quorate.api.v1.AccountService.OwnPasswordSet:output_type -> quorate.api.v1.OwnPasswordSetResponse
-	252, // 460: quorate.api.v1.AccountService.OwnSecondFactorSet:output_type -> quorate.api.v1.OwnSecondFactorSetResponse
-	258, // 461: quorate.api.v1.AccountService.DirectoryList:output_type -> quorate.api.v1.DirectoryListResponse
-	255, // 462: quorate.api.v1.AccountService.DirectorySet:output_type -> quorate.api.v1.DirectoryInfo
-	261, // 463: quorate.api.v1.AccountService.DirectoryRemove:output_type -> quorate.api.v1.DirectoryRemoveResponse
-	255, // 464: quorate.api.v1.AccountService.DirectoryGrant:output_type -> quorate.api.v1.DirectoryInfo
-	264, // 465: quorate.api.v1.AccountService.DirectoryLookup:output_type -> quorate.api.v1.DirectoryLookupResponse
-	266, // 466: quorate.api.v1.AccountService.DirectoryCheck:output_type -> quorate.api.v1.DirectoryCheckResponse
-	266, // 467: quorate.api.v1.AccountService.DirectoryProbe:output_type -> quorate.api.v1.DirectoryCheckResponse
-	270, // 468: quorate.api.v1.AccountService.SignInPolicyShow:output_type -> quorate.api.v1.SignInPolicyInfo
-	270, // 469: quorate.api.v1.AccountService.SignInPolicySet:output_type -> quorate.api.v1.SignInPolicyInfo
-	272, // 470: quorate.api.v1.AccountService.SessionList:output_type -> quorate.api.v1.SessionListResponse
-	272, // 471: quorate.api.v1.AccountService.SessionEnd:output_type -> quorate.api.v1.SessionListResponse
-	276, // 472: quorate.api.v1.AccountService.SignInReport:output_type -> quorate.api.v1.SignInReportResponse
-	13,  // 473: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
-	19,  // 474: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
-	22,  // 475: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
-	25,  // 476: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
-	29,  // 477: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
-	31,  // 478: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
-	33,  // 479: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
-	35,  // 480: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
-	37,  // 481: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
-	41,  // 482: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
-	44,  // 483: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
-	48,  // 484: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
-	39,  // 485: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
-	55,  // 486: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
-	72,  // 487: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
-	57,  // 488: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
-	477, // 489: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
-	480, // 490: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
-	348, // 491: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
-	361, // 492: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
-	363, // 493: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
-	357, // 494: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
-	179, // 495: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
-	121, // 496: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
-	156, // 497: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
-	132, // 498: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
-	289, // 499: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
-	291, // 500: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
-	171, // 501: quorate.api.v1.NodeService.ImportRead:output_type -> quorate.api.v1.ImportReadResponse
-	62,  // 502: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
-	64,  // 503: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
-	60,  // 504: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
-	60,  // 505: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
-	95,  // 506: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
-	97,  // 507: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
-	99,  // 508: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
-	103, // 509: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
-	181, // 510: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
-	106, // 511: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
-	104, // 512: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
-	109, // 513: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
-	177, // 514: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
-	183, // 515: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
-	185, // 516: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
-	188, // 517: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
-	191, // 518: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
-	194, // 519: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
-	202, // 520: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
-	315, // 521: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
-	317, // 522: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
-	320, // 523: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
-	322, // 524: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
-	204, // 525: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
-	206, // 526: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
-	208, // 527: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
-	211, // 528: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
-	326, // 529: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
-	326, // 530: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
-	88,  // 531: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
-	88,  // 532: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
-	91,  // 533: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
-	94,  // 534: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
-	84,  // 535: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
-	84,  // 536: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
-	84,  // 537: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
-	330, // 538: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
-	196, // 539: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
-	340, // 540: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
-	339, // 541: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
-	342, // 542: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
-	344, // 543: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
-	346, // 544: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
-	348, // 545: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
-	370, // 546: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
-	351, // 547: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
-	359, // 548: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
-	353, // 549: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
-	365, // 550: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
-	355, // 551: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
-	368, // 552: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
-	374, // 553: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
-	377, // 554: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
-	381, // 555: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
-	383, // 556: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
-	385, // 557: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
-	387, // 558: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
-	389, // 559: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
-	391, // 560: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
-	393, // 561: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
-	396, // 562: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
-	401, // 563: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
-	398, // 564: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
-	403, // 565: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
-	429, // 566: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
-	406, // 567: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
-	404, // 568: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
-	404, // 569: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
-	404, // 570: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
-	404, // 571: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
-	412, // 572: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
-	415, // 573: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
-	410, // 574: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
-	410, // 575: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
-	410, // 576: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
-	419, // 577: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
-	419, // 578: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
-	422, // 579: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
-	420, // 580: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
-	425, // 581: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
-	496, // 582: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
-	499, // 583: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
-	501, // 584: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
-	503, // 585: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
-	505, // 586: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
-	427, // 587: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
-	431, // 588: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
-	471, // 589: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
-	433, // 590: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
-	446, // 591: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
-	454, // 592: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
-	463, // 593: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
-	465, // 594: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
-	467, // 595: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	469, // 596: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
-	59,  // 597: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
-	472, // 598: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
-	472, // 599: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
-	489, // 600: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	489, // 601: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	480, // 602: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
-	483, // 603: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
-	485, // 604: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
-	488, // 605: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
-	147, // 606: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
-	149, // 607: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
-	149, // 608: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
-	113, // 609: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
-	111, // 610: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
-	116, // 611: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
-	118, // 612: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
-	126, // 613: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
-	122, // 614: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
-	122, // 615: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
-	130, // 616: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
-	135, // 617: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
-	133, // 618: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
-	141, // 619: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
-	144, // 620: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
-	152, // 621: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
-	152, // 622: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
-	154, // 623: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
-	160, // 624: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
-	157, // 625: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
-	164, // 626: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
-	157, // 627: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
-	175, // 628: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
-	175, // 629: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
-	174, // 630: quorate.api.v1.ClusterService.BackupUnlock:output_type -> quorate.api.v1.BackupUnlockResponse
-	169, // 631: quorate.api.v1.ClusterService.BackupAttach:output_type -> quorate.api.v1.BackupAttachResponse
-	139, // 632: quorate.api.v1.ClusterService.BackupReport:output_type -> quorate.api.v1.BackupReportResponse
-	139, // 633: quorate.api.v1.ClusterService.BackupReportSet:output_type -> quorate.api.v1.BackupReportResponse
-	495, // 634: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
-	491, // 635: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
-	493, // 636: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
-	298, // 637: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
-	216, // 638: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
-	218, // 639: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
-	222, // 640: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
-	225, // 641: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
-	225, // 642: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
-	229, // 643: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
-	231, // 644: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
-	60,  // 645: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
-	60,  // 646: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
-	235, // 647: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
-	235, // 648: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
-	238, // 649: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
-	278, // 650: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
-	280, // 651: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
-	282, // 652: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
-	284, // 653: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
-	287, // 654: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
-	293, // 655: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
-	60,  // 656: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
-	78,  // 657: quorate.api.v1.InventoryService.VmInventory:output_type -> quorate.api.v1.VmInventoryResponse
-	75,  // 658: quorate.api.v1.InventoryService.VmUsage:output_type -> quorate.api.v1.VmUsageResponse
-	455, // 659: quorate.api.v1.UploadService.UploadBegin:output_type -> quorate.api.v1.UploadInfo
-	455, // 660: quorate.api.v1.UploadService.UploadWrite:output_type -> quorate.api.v1.UploadInfo
-	454, // 661: quorate.api.v1.UploadService.UploadFinish:output_type -> quorate.api.v1.MediaAddResponse
-	459, // 662: quorate.api.v1.UploadService.UploadList:output_type -> quorate.api.v1.UploadListResponse
-	461, // 663: quorate.api.v1.UploadService.UploadCancel:output_type -> quorate.api.v1.UploadCancelResponse
-	2,   // 664: quorate.api.v1.QuotaService.QuotaList:output_type -> quorate.api.v1.QuotaListResponse
-	0,   // 665: quorate.api.v1.QuotaService.QuotaSet:output_type -> quorate.api.v1.QuotaInfo
-	5,   // 666: quorate.api.v1.QuotaService.QuotaRemove:output_type -> quorate.api.v1.QuotaRemoveResponse
-	451, // [451:667] is the sub-list for method output_type
-	235, // [235:451] is the sub-list for method input_type
-	235, // [235:235] is the sub-list for extension type_name
-	232, // [232:235] is the sub-list for extension extendee
-	0,   // [0:232] is the sub-list for field type_name
+	518, // 37: quorate.api.v1.UpdateInfo.coded_why:type_name -> quorate.Message
+	518, // 38: quorate.api.v1.UpdateInfo.coded_waits:type_name -> quorate.Message
+	85,  // 39: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
+	89,  // 40: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
+	72,  // 41: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
+	92,  // 42: quorate.api.v1.BalanceRunResponse.moves:type_name -> quorate.api.v1.BalanceMove
+	518, // 43: quorate.api.v1.BalanceMove.coded_why:type_name -> quorate.Message
+	87,  // 44: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
+	92,  // 45: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
+	100, // 46: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
+	518, // 47: quorate.api.v1.DrainItem.coded_why:type_name -> quorate.Message
+	518, // 48: quorate.api.v1.DrainInfo.coded_waits:type_name -> quorate.Message
+	510, // 49: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
+	104, // 50: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
+	511, // 51: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
+	110, // 52: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
+	111, // 53: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
+	119, // 54: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
+	123, // 55: quorate.api.v1.BackupTargetSettings.archive:type_name -> quorate.api.v1.BackupArchive
+	122, // 56: quorate.api.v1.BackupTargetListResponse.targets:type_name -> quorate.api.v1.BackupTargetInfo
+	124, // 57: quorate.api.v1.BackupTargetAddRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
+	124, // 58: quorate.api.v1.BackupTargetSetRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
+	133, // 59: quorate.api.v1.BackupScheduleListResponse.schedules:type_name -> quorate.api.v1.BackupScheduleInfo
+	142, // 60: quorate.api.v1.BackupStatusResponse.machines:type_name -> quorate.api.v1.BackupStanding
+	518, // 61: quorate.api.v1.BackupJobInfo.coded_reason:type_name -> quorate.Message
+	149, // 62: quorate.api.v1.TaskListResponse.tasks:type_name -> quorate.api.v1.TaskInfo
+	518, // 63: quorate.api.v1.TaskInfo.coded_detail:type_name -> quorate.Message
+	518, // 64: quorate.api.v1.TaskInfo.coded_reason:type_name -> quorate.Message
+	145, // 65: quorate.api.v1.BackupJobsResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
+	145, // 66: quorate.api.v1.BackupProgressResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
+	158, // 67: quorate.api.v1.BackupPointInfo.disks:type_name -> quorate.api.v1.BackupDiskInfo
+	518, // 68: quorate.api.v1.BackupPointInfo.coded_retained:type_name -> quorate.Message
+	157, // 69: quorate.api.v1.BackupListResponse.points:type_name -> quorate.api.v1.BackupPointInfo
+	161, // 70: quorate.api.v1.BackupShowRequest.point:type_name -> quorate.api.v1.BackupChoice
+	161, // 71: quorate.api.v1.BackupFetchRequest.point:type_name -> quorate.api.v1.BackupChoice
+	157, // 72: quorate.api.v1.BackupFetchResponse.point:type_name -> quorate.api.v1.BackupPointInfo
+	161, // 73: quorate.api.v1.BackupRemoveRequest.point:type_name -> quorate.api.v1.BackupChoice
+	161, // 74: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
+	161, // 75: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
+	172, // 76: quorate.api.v1.BackupRestoreRequest.start:type_name -> quorate.api.v1.EarlyStart
+	394, // 77: quorate.api.v1.BackupRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
+	161, // 78: quorate.api.v1.BackupAttachRequest.point:type_name -> quorate.api.v1.BackupChoice
+	157, // 79: quorate.api.v1.BackupAttachResponse.point:type_name -> quorate.api.v1.BackupPointInfo
+	157, // 80: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
+	518, // 81: quorate.api.v1.BackupUpdate.coded_warning:type_name -> quorate.Message
+	110, // 82: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
+	186, // 83: quorate.api.v1.ShutdownResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
+	189, // 84: quorate.api.v1.ShutdownPlanResponse.waves:type_name -> quorate.api.v1.ShutdownWave
+	192, // 85: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	299, // 86: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	300, // 87: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	303, // 88: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
+	305, // 89: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
+	306, // 90: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
+	310, // 91: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
+	336, // 92: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
+	219, // 93: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
+	213, // 94: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
+	192, // 95: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	335, // 96: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
+	328, // 97: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
+	84,  // 98: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
+	142, // 99: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
+	410, // 100: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	404, // 101: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	198, // 102: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
+	197, // 103: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
+	186, // 104: quorate.api.v1.StatusResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
+	518, // 105: quorate.api.v1.ProblemInfo.coded_text:type_name -> quorate.Message
+	201, // 106: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
+	201, // 107: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
+	200, // 108: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
+	200, // 109: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
+	310, // 110: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	335, // 111: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
+	335, // 112: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
+	310, // 113: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
+	518, // 114: quorate.api.v1.ExplainResponse.coded_why:type_name -> quorate.Message
+	209, // 115: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
+	518, // 116: quorate.api.v1.ExplainResponse.coded_notes:type_name -> quorate.Message
+	518, // 117: quorate.api.v1.NodeVerdict.coded_why:type_name -> quorate.Message
+	212, // 118: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
+	518, // 119: quorate.api.v1.PlanItem.coded_why:type_name -> quorate.Message
+	214, // 120: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
+	512, // 121: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	213, // 122: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
+	518, // 123: quorate.api.v1.NetworkInfo.coded_detail:type_name -> quorate.Message
+	220, // 124: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
+	299, // 125: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	226, // 126: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
+	227, // 127: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
+	239, // 128: quorate.api.v1.UserAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	239, // 129: quorate.api.v1.AccountInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	240, // 130: quorate.api.v1.AccountListResponse.accounts:type_name -> quorate.api.v1.AccountInfo
+	239, // 131: quorate.api.v1.AccountAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	239, // 132: quorate.api.v1.AccountSetRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	240, // 133: quorate.api.v1.OwnAccountResponse.account:type_name -> quorate.api.v1.AccountInfo
+	235, // 134: quorate.api.v1.LoginResponse.access:type_name -> quorate.api.v1.ConfigExportResponse
+	256, // 135: quorate.api.v1.DirectoryInfo.groups:type_name -> quorate.api.v1.DirectoryGroupInfo
+	239, // 136: quorate.api.v1.DirectoryGroupInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	255, // 137: quorate.api.v1.DirectoryListResponse.directories:type_name -> quorate.api.v1.DirectoryInfo
+	255, // 138: quorate.api.v1.DirectorySetRequest.directory:type_name -> quorate.api.v1.DirectoryInfo
+	239, // 139: quorate.api.v1.DirectoryGrantRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	239, // 140: quorate.api.v1.DirectoryLookupResponse.grants:type_name -> quorate.api.v1.GrantInfo
+	267, // 141: quorate.api.v1.DirectoryCheckResponse.results:type_name -> quorate.api.v1.DirectoryCheckResult
+	273, // 142: quorate.api.v1.SessionListResponse.sessions:type_name -> quorate.api.v1.SessionInfo
+	513, // 143: quorate.api.v1.SignInReportRequest.used_steps:type_name -> quorate.api.v1.SignInReportRequest.UsedStepsEntry
+	285, // 144: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
+	239, // 145: quorate.api.v1.AdministratorInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	294, // 146: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
+	295, // 147: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
+	219, // 148: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
+	302, // 149: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
+	518, // 150: quorate.api.v1.QuorumInfo.coded_why:type_name -> quorate.Message
+	301, // 151: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
+	11,  // 152: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
+	518, // 153: quorate.api.v1.NodeInfo.coded_reason:type_name -> quorate.Message
+	101, // 154: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
+	304, // 155: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
+	308, // 156: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
+	307, // 157: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
+	518, // 158: quorate.api.v1.VolumeOnNode.coded_reason:type_name -> quorate.Message
+	309, // 159: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
+	518, // 160: quorate.api.v1.GroupInfo.coded_detail:type_name -> quorate.Message
+	323, // 161: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
+	313, // 162: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
+	311, // 163: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
+	518, // 164: quorate.api.v1.GroupInfo.coded_merge_fault:type_name -> quorate.Message
+	399, // 165: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
+	518, // 166: quorate.api.v1.GroupInfo.coded_machine_type_fault:type_name -> quorate.Message
+	312, // 167: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
+	518, // 168: quorate.api.v1.WatchInfo.coded_detail:type_name -> quorate.Message
+	514, // 169: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
+	518, // 170: quorate.api.v1.ResourceInfo.coded_detail:type_name -> quorate.Message
+	310, // 171: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	310, // 172: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	515, // 173: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
+	319, // 174: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
+	310, // 175: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	327, // 176: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
+	328, // 177: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
+	518, // 178: quorate.api.v1.ShortageInfo.coded_text:type_name -> quorate.Message
+	331, // 179: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
+	518, // 180: quorate.api.v1.FailoverInfo.coded_reason:type_name -> quorate.Message
+	332, // 181: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
+	333, // 182: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
+	334, // 183: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
+	518, // 184: quorate.api.v1.FailoverProofInfo.coded_text:type_name -> quorate.Message
+	518, // 185: quorate.api.v1.RuleInfo.coded_broken:type_name -> quorate.Message
+	300, // 186: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	305, // 187: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
+	306, // 188: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	349, // 189: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
+	306, // 190: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	306, // 191: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	306, // 192: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	366, // 193: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
+	306, // 194: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	306, // 195: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	373, // 196: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	372, // 197: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	376, // 198: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
+	373, // 199: quorate.api.v1.VmImportRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	172, // 200: quorate.api.v1.VmImportRequest.start:type_name -> quorate.api.v1.EarlyStart
+	394, // 201: quorate.api.v1.VmImportRequest.place:type_name -> quorate.api.v1.StartPlace
+	378, // 202: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
+	379, // 203: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
+	394, // 204: quorate.api.v1.VmAddRequest.place:type_name -> quorate.api.v1.StartPlace
+	310, // 205: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
+	372, // 206: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	394, // 207: quorate.api.v1.VmStartRequest.place:type_name -> quorate.api.v1.StartPlace
+	310, // 208: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
+	518, // 209: quorate.api.v1.VmStartResponse.coded_why:type_name -> quorate.Message
+	518, // 210: quorate.api.v1.VmStartResponse.coded_warning:type_name -> quorate.Message
+	310, // 211: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
+	310, // 212: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
+	310, // 213: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	518, // 214: quorate.api.v1.PeerInfo.coded_silent:type_name -> quorate.Message
+	518, // 215: quorate.api.v1.ReplicaInfo.coded_detail:type_name -> quorate.Message
+	410, // 216: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	404, // 217: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	414, // 218: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
+	172, // 219: quorate.api.v1.ReplicaFailoverRequest.start:type_name -> quorate.api.v1.EarlyStart
+	172, // 220: quorate.api.v1.ReplicaTestRequest.start:type_name -> quorate.api.v1.EarlyStart
+	414, // 221: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
+	310, // 222: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
+	420, // 223: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
+	310, // 224: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
+	310, // 225: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	310, // 226: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	435, // 227: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
+	439, // 228: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
+	440, // 229: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
+	441, // 230: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
+	442, // 231: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
+	443, // 232: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
+	444, // 233: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
+	445, // 234: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
+	438, // 235: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
+	436, // 236: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
+	447, // 237: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
+	452, // 238: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
+	453, // 239: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
+	450, // 240: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	455, // 241: quorate.api.v1.UploadListResponse.uploads:type_name -> quorate.api.v1.UploadInfo
+	450, // 242: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
+	450, // 243: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	310, // 244: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
+	448, // 245: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
+	449, // 246: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
+	447, // 247: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
+	437, // 248: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
+	475, // 249: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	478, // 250: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
+	516, // 251: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	517, // 252: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
+	481, // 253: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
+	489, // 254: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	475, // 255: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
+	475, // 256: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	486, // 257: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
+	518, // 258: quorate.api.v1.MigrationUpdate.coded_reason:type_name -> quorate.Message
+	518, // 259: quorate.api.v1.MigrationUpdate.coded_waits:type_name -> quorate.Message
+	518, // 260: quorate.api.v1.MigrationUpdate.coded_note:type_name -> quorate.Message
+	518, // 261: quorate.api.v1.Event.coded_text:type_name -> quorate.Message
+	518, // 262: quorate.api.v1.CheckpointRevertCheckResponse.coded_not_kept:type_name -> quorate.Message
+	497, // 263: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
+	394, // 264: quorate.api.v1.TrashRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
+	497, // 265: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
+	497, // 266: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
+	80,  // 267: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
+	73,  // 268: quorate.api.v1.LoadResponse.TrafficEntry.value:type_name -> quorate.api.v1.VmTraffic
+	519, // 269: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
+	519, // 270: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
+	519, // 271: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
+	7,   // 272: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
+	9,   // 273: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
+	253, // 274: quorate.api.v1.LoginService.Login:input_type -> quorate.api.v1.LoginRequest
+	241, // 275: quorate.api.v1.AccountService.AccountList:input_type -> quorate.api.v1.AccountListRequest
+	243, // 276: quorate.api.v1.AccountService.AccountAdd:input_type -> quorate.api.v1.AccountAddRequest
+	244, // 277: quorate.api.v1.AccountService.AccountSet:input_type -> quorate.api.v1.AccountSetRequest
+	245, // 278: quorate.api.v1.AccountService.AccountRemove:input_type -> quorate.api.v1.AccountRemoveRequest
+	247, // 279: quorate.api.v1.AccountService.OwnAccount:input_type -> quorate.api.v1.OwnAccountRequest
+	249, // 280: quorate.api.v1.AccountService.OwnPasswordSet:input_type -> quorate.api.v1.OwnPasswordSetRequest
+	251, // 281: quorate.api.v1.AccountService.OwnSecondFactorSet:input_type -> quorate.api.v1.OwnSecondFactorSetRequest
+	257, // 282: quorate.api.v1.AccountService.DirectoryList:input_type -> quorate.api.v1.DirectoryListRequest
+	259, // 283: quorate.api.v1.AccountService.DirectorySet:input_type -> quorate.api.v1.DirectorySetRequest
+	260, // 284: quorate.api.v1.AccountService.DirectoryRemove:input_type -> quorate.api.v1.DirectoryRemoveRequest
+	262, // 285: quorate.api.v1.AccountService.DirectoryGrant:input_type -> quorate.api.v1.DirectoryGrantRequest
+	263, // 286: quorate.api.v1.AccountService.DirectoryLookup:input_type -> quorate.api.v1.DirectoryLookupRequest
+	265, // 287: quorate.api.v1.AccountService.DirectoryCheck:input_type -> quorate.api.v1.DirectoryCheckRequest
+	259, // 288: quorate.api.v1.AccountService.DirectoryProbe:input_type -> quorate.api.v1.DirectorySetRequest
+	268, // 289: quorate.api.v1.AccountService.SignInPolicyShow:input_type -> quorate.api.v1.SignInPolicyShowRequest
+	269, // 290: quorate.api.v1.AccountService.SignInPolicySet:input_type -> quorate.api.v1.SignInPolicySetRequest
+	271, // 291: quorate.api.v1.AccountService.SessionList:input_type -> quorate.api.v1.SessionListRequest
+	274, // 292: quorate.api.v1.AccountService.SessionEnd:input_type -> quorate.api.v1.SessionEndRequest
+	275, // 293: quorate.api.v1.AccountService.SignInReport:input_type -> quorate.api.v1.SignInReportRequest
+	12,  // 294: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
+	18,  // 295: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
+	20,  // 296: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
+	24,  // 297: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
+	28,  // 298: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
+	30,  // 299: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
+	32,  // 300: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
+	34,  // 301: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
+	36,  // 302: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
+	40,  // 303: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
+	43,  // 304: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
+	47,  // 305: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
+	38,  // 306: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
+	54,  // 307: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
+	71,  // 308: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
+	56,  // 309: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
+	476, // 310: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
+	479, // 311: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
+	347, // 312: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
+	360, // 313: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
+	362, // 314: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
+	356, // 315: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
+	178, // 316: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
+	120, // 317: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
+	155, // 318: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
+	131, // 319: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
+	288, // 320: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
+	290, // 321: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
+	170, // 322: quorate.api.v1.NodeService.ImportRead:input_type -> quorate.api.v1.ImportReadRequest
+	61,  // 323: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
+	63,  // 324: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
+	67,  // 325: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
+	68,  // 326: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
+	69,  // 327: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
+	96,  // 328: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
+	98,  // 329: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
+	102, // 330: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
+	180, // 331: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
+	105, // 332: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
+	107, // 333: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
+	108, // 334: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
+	176, // 335: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
+	182, // 336: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
+	184, // 337: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
+	187, // 338: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
+	190, // 339: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
+	193, // 340: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
+	199, // 341: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
+	314, // 342: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
+	316, // 343: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
+	318, // 344: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
+	321, // 345: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
+	203, // 346: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
+	205, // 347: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
+	207, // 348: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
+	210, // 349: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
+	324, // 350: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
+	325, // 351: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
+	86,  // 352: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
+	87,  // 353: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
+	90,  // 354: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
+	93,  // 355: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
+	81,  // 356: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
+	82,  // 357: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
+	83,  // 358: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
+	329, // 359: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
+	195, // 360: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
+	337, // 361: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
+	338, // 362: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
+	341, // 363: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
+	343, // 364: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
+	345, // 365: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
+	347, // 366: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
+	369, // 367: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
+	350, // 368: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
+	358, // 369: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
+	352, // 370: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
+	364, // 371: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
+	354, // 372: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
+	367, // 373: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
+	371, // 374: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
+	375, // 375: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
+	380, // 376: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
+	382, // 377: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
+	384, // 378: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
+	386, // 379: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
+	388, // 380: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
+	390, // 381: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
+	392, // 382: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
+	395, // 383: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
+	400, // 384: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
+	397, // 385: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
+	402, // 386: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
+	428, // 387: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
+	405, // 388: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
+	407, // 389: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
+	408, // 390: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
+	409, // 391: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
+	409, // 392: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
+	411, // 393: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
+	413, // 394: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
+	416, // 395: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
+	413, // 396: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
+	413, // 397: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
+	417, // 398: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
+	418, // 399: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
+	421, // 400: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
+	423, // 401: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
+	424, // 402: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
+	424, // 403: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
+	498, // 404: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
+	500, // 405: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
+	502, // 406: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
+	504, // 407: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
+	426, // 408: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
+	430, // 409: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
+	470, // 410: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
+	432, // 411: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
+	434, // 412: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
+	451, // 413: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
+	462, // 414: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
+	464, // 415: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
+	466, // 416: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
+	468, // 417: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
+	58,  // 418: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
+	472, // 419: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
+	472, // 420: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
+	474, // 421: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
+	473, // 422: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
+	479, // 423: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
+	482, // 424: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
+	484, // 425: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
+	487, // 426: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
+	146, // 427: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
+	148, // 428: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
+	148, // 429: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
+	112, // 430: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
+	114, // 431: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
+	115, // 432: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
+	117, // 433: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
+	125, // 434: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
+	127, // 435: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
+	128, // 436: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
+	129, // 437: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
+	134, // 438: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
+	136, // 439: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
+	140, // 440: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
+	143, // 441: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
+	150, // 442: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
+	151, // 443: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
+	153, // 444: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
+	159, // 445: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
+	162, // 446: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
+	163, // 447: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
+	165, // 448: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
+	166, // 449: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
+	167, // 450: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
+	173, // 451: quorate.api.v1.ClusterService.BackupUnlock:input_type -> quorate.api.v1.BackupUnlockRequest
+	168, // 452: quorate.api.v1.ClusterService.BackupAttach:input_type -> quorate.api.v1.BackupAttachRequest
+	137, // 453: quorate.api.v1.ClusterService.BackupReport:input_type -> quorate.api.v1.BackupReportRequest
+	138, // 454: quorate.api.v1.ClusterService.BackupReportSet:input_type -> quorate.api.v1.BackupReportSetRequest
+	494, // 455: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
+	490, // 456: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
+	492, // 457: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
+	297, // 458: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
+	215, // 459: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
+	217, // 460: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
+	221, // 461: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
+	223, // 462: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
+	224, // 463: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
+	228, // 464: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
+	230, // 465: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
+	232, // 466: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
+	233, // 467: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
+	234, // 468: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
+	236, // 469: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
+	237, // 470: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
+	277, // 471: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
+	279, // 472: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
+	281, // 473: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
+	283, // 474: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
+	286, // 475: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
+	292, // 476: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
+	296, // 477: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
+	77,  // 478: quorate.api.v1.InventoryService.VmInventory:input_type -> quorate.api.v1.VmInventoryRequest
+	74,  // 479: quorate.api.v1.InventoryService.VmUsage:input_type -> quorate.api.v1.VmUsageRequest
+	452, // 480: quorate.api.v1.UploadService.UploadBegin:input_type -> quorate.api.v1.MediumStart
+	456, // 481: quorate.api.v1.UploadService.UploadWrite:input_type -> quorate.api.v1.UploadWriteRequest
+	457, // 482: quorate.api.v1.UploadService.UploadFinish:input_type -> quorate.api.v1.UploadFinishRequest
+	458, // 483: quorate.api.v1.UploadService.UploadList:input_type -> quorate.api.v1.UploadListRequest
+	460, // 484: quorate.api.v1.UploadService.UploadCancel:input_type -> quorate.api.v1.UploadCancelRequest
+	1,   // 485: quorate.api.v1.QuotaService.QuotaList:input_type -> quorate.api.v1.QuotaListRequest
+	3,   // 486: quorate.api.v1.QuotaService.QuotaSet:input_type -> quorate.api.v1.QuotaSetRequest
+	4,   // 487: quorate.api.v1.QuotaService.QuotaRemove:input_type -> quorate.api.v1.QuotaRemoveRequest
+	8,   // 488: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
+	10,  // 489: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
+	254, // 490: quorate.api.v1.LoginService.Login:output_type -> quorate.api.v1.LoginResponse
+	242, // 491: quorate.api.v1.AccountService.AccountList:output_type -> quorate.api.v1.AccountListResponse
+	240, // 492: quorate.api.v1.AccountService.AccountAdd:output_type -> quorate.api.v1.AccountInfo
+	240, // 493: quorate.api.v1.AccountService.AccountSet:output_type -> quorate.api.v1.AccountInfo
+	246, // 494: quorate.api.v1.AccountService.AccountRemove:output_type -> quorate.api.v1.AccountRemoveResponse
+	248, // 495: quorate.api.v1.AccountService.OwnAccount:output_type -> quorate.api.v1.OwnAccountResponse
+	250, // 496: quorate.api.v1.AccountService.OwnPasswordSet:output_type -> quorate.api.v1.OwnPasswordSetResponse
+	252, // 497: quorate.api.v1.AccountService.OwnSecondFactorSet:output_type -> quorate.api.v1.OwnSecondFactorSetResponse
+	258, // 498: quorate.api.v1.AccountService.DirectoryList:output_type -> quorate.api.v1.DirectoryListResponse
+	255, // 499: quorate.api.v1.AccountService.DirectorySet:output_type -> quorate.api.v1.DirectoryInfo
+	261, // 500: quorate.api.v1.AccountService.DirectoryRemove:output_type -> quorate.api.v1.DirectoryRemoveResponse
+	255, // 501: quorate.api.v1.AccountService.DirectoryGrant:output_type -> quorate.api.v1.DirectoryInfo
+	264, // 502: quorate.api.v1.AccountService.DirectoryLookup:output_type -> quorate.api.v1.DirectoryLookupResponse
+	266, // 503: quorate.api.v1.AccountService.DirectoryCheck:output_type -> quorate.api.v1.DirectoryCheckResponse
+	266, // 504: quorate.api.v1.AccountService.DirectoryProbe:output_type -> quorate.api.v1.DirectoryCheckResponse
+	270, // 505: quorate.api.v1.AccountService.SignInPolicyShow:output_type -> quorate.api.v1.SignInPolicyInfo
+	270, // 506: quorate.api.v1.AccountService.SignInPolicySet:output_type -> quorate.api.v1.SignInPolicyInfo
+	272, // 507: quorate.api.v1.AccountService.SessionList:output_type -> quorate.api.v1.SessionListResponse
+	272, // 508: quorate.api.v1.AccountService.SessionEnd:output_type -> quorate.api.v1.SessionListResponse
+	276, // 509: quorate.api.v1.AccountService.SignInReport:output_type -> quorate.api.v1.SignInReportResponse
+	13,  // 510: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
+	19,  // 511: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
+	22,  // 512: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
+	25,  // 513: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
+	29,  // 514: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
+	31,  // 515: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
+	33,  // 516: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
+	35,  // 517: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
+	37,  // 518: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
+	41,  // 519: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
+	44,  // 520: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
+	48,  // 521: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
+	39,  // 522: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
+	55,  // 523: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
+	72,  // 524: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
+	57,  // 525: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
+	477, // 526: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
+	480, // 527: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
+	348, // 528: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
+	361, // 529: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
+	363, // 530: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
+	357, // 531: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
+	179, // 532: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
+	121, // 533: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
+	156, // 534: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
+	132, // 535: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
+	289, // 536: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
+	291, // 537: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
+	171, // 538: quorate.api.v1.NodeService.ImportRead:output_type -> quorate.api.v1.ImportReadResponse
+	62,  // 539: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
+	64,  // 540: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
+	60,  // 541: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
+	60,  // 542: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
+	95,  // 543: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
+	97,  // 544: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
+	99,  // 545: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
+	103, // 546: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
+	181, // 547: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
+	106, // 548: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
+	104, // 549: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
+	109, // 550: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
+	177, // 551: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
+	183, // 552: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
+	185, // 553: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
+	188, // 554: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
+	191, // 555: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
+	194, // 556: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
+	202, // 557: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
+	315, // 558: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
+	317, // 559: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
+	320, // 560: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
+	322, // 561: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
+	204, // 562: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
+	206, // 563: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
+	208, // 564: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
+	211, // 565: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
+	326, // 566: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
+	326, // 567: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
+	88,  // 568: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
+	88,  // 569: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
+	91,  // 570: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
+	94,  // 571: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
+	84,  // 572: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
+	84,  // 573: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
+	84,  // 574: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
+	330, // 575: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
+	196, // 576: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
+	340, // 577: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
+	339, // 578: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
+	342, // 579: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
+	344, // 580: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
+	346, // 581: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
+	348, // 582: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
+	370, // 583: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
+	351, // 584: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
+	359, // 585: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
+	353, // 586: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
+	365, // 587: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
+	355, // 588: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
+	368, // 589: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
+	374, // 590: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
+	377, // 591: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
+	381, // 592: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
+	383, // 593: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
+	385, // 594: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
+	387, // 595: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
+	389, // 596: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
+	391, // 597: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
+	393, // 598: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
+	396, // 599: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
+	401, // 600: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
+	398, // 601: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
+	403, // 602: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
+	429, // 603: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
+	406, // 604: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
+	404, // 605: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
+	404, // 606: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
+	404, // 607: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
+	404, // 608: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
+	412, // 609: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
+	415, // 610: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
+	410, // 611: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
+	410, // 612: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
+	410, // 613: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
+	419, // 614: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
+	419, // 615: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
+	422, // 616: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
+	420, // 617: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
+	425, // 618: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
+	496, // 619: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
+	499, // 620: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
+	501, // 621: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
+	503, // 622: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
+	505, // 623: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
+	427, // 624: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
+	431, // 625: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
+	471, // 626: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
+	433, // 627: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
+	446, // 628: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
+	454, // 629: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
+	463, // 630: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
+	465, // 631: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
+	467, // 632: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	469, // 633: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
+	59,  // 634: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
+	472, // 635: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
+	472, // 636: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
+	489, // 637: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	489, // 638: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	480, // 639: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
+	483, // 640: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
+	485, // 641: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
+	488, // 642: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
+	147, // 643: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
+	149, // 644: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
+	149, // 645: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
+	113, // 646: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
+	111, // 647: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
+	116, // 648: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
+	118, // 649: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
+	126, // 650: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
+	122, // 651: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
+	122, // 652: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
+	130, // 653: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
+	135, // 654: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
+	133, // 655: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
+	141, // 656: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
+	144, // 657: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
+	152, // 658: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
+	152, // 659: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
+	154, // 660: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
+	160, // 661: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
+	157, // 662: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
+	164, // 663: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
+	157, // 664: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
+	175, // 665: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
+	175, // 666: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
+	174, // 667: quorate.api.v1.ClusterService.BackupUnlock:output_type -> quorate.api.v1.BackupUnlockResponse
+	169, // 668: quorate.api.v1.ClusterService.BackupAttach:output_type -> quorate.api.v1.BackupAttachResponse
+	139, // 669: quorate.api.v1.ClusterService.BackupReport:output_type -> quorate.api.v1.BackupReportResponse
+	139, // 670: quorate.api.v1.ClusterService.BackupReportSet:output_type -> quorate.api.v1.BackupReportResponse
+	495, // 671: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
+	491, // 672: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
+	493, // 673: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
+	298, // 674: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
+	216, // 675: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
+	218, // 676: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
+	222, // 677: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
+	225, // 678: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
+	225, // 679: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
+	229, // 680: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
+	231, // 681: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
+	60,  // 682: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
+	60,  // 683: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
+	235, // 684: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
+	235, // 685: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
+	238, // 686: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
+	278, // 687: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
+	280, // 688: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
+	282, // 689: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
+	284, // 690: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
+	287, // 691: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
+	293, // 692: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
+	60,  // 693: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
+	78,  // 694: quorate.api.v1.InventoryService.VmInventory:output_type -> quorate.api.v1.VmInventoryResponse
+	75,  // 695: quorate.api.v1.InventoryService.VmUsage:output_type -> quorate.api.v1.VmUsageResponse
+	455, // 696: quorate.api.v1.UploadService.UploadBegin:output_type -> quorate.api.v1.UploadInfo
+	455, // 697: quorate.api.v1.UploadService.UploadWrite:output_type -> quorate.api.v1.UploadInfo
+	454, // 698: quorate.api.v1.UploadService.UploadFinish:output_type -> quorate.api.v1.MediaAddResponse
+	459, // 699: quorate.api.v1.UploadService.UploadList:output_type -> quorate.api.v1.UploadListResponse
+	461, // 700: quorate.api.v1.UploadService.UploadCancel:output_type -> quorate.api.v1.UploadCancelResponse
+	2,   // 701: quorate.api.v1.QuotaService.QuotaList:output_type -> quorate.api.v1.QuotaListResponse
+	0,   // 702: quorate.api.v1.QuotaService.QuotaSet:output_type -> quorate.api.v1.QuotaInfo
+	5,   // 703: quorate.api.v1.QuotaService.QuotaRemove:output_type -> quorate.api.v1.QuotaRemoveResponse
+	488, // [488:704] is the sub-list for method output_type
+	272, // [272:488] is the sub-list for method input_type
+	272, // [272:272] is the sub-list for extension type_name
+	269, // [269:272] is the sub-list for extension extendee
+	0,   // [0:269] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_apipb_api_proto_init() }

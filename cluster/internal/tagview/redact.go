@@ -3,8 +3,12 @@ package tagview
 import (
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
+
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // placeholder stands for a hidden name in a text.
@@ -46,7 +50,60 @@ func (x *nameIndex) longestAt(text string) string {
 }
 
 // Redact replaces the names of other VMs and of services in a text of the cluster.
-func (v *View) Redact(text string) string {
+func (v *View) Redact(text message.Text) message.Text {
+	if _, known := catalog.English().Render(text.Message(), message.Sentence); !known || !text.IsCoded() {
+		return message.Plain(v.redactWords(text.String()))
+	}
+	changed := false
+	redacted := text.Message().Rewrite(func(value message.Value) message.Value {
+		redact := func(item string) string {
+			hidden := v.redactValue(value.Type, item)
+			changed = changed || hidden != item
+			return hidden
+		}
+		if len(value.Items) == 0 {
+			value.Text = redact(value.Text)
+		}
+		for i, item := range value.Items {
+			value.Items[i] = redact(item)
+		}
+		return value
+	})
+	if !changed {
+		return text
+	}
+	english, _ := catalog.English().Render(redacted, message.Sentence)
+	return message.New(english, redacted)
+}
+
+func (v *View) redactValue(kind message.Type, text string) string {
+	switch {
+	case kind == message.TypeVM && v.hidden[text]:
+		return placeholder
+	case kind == message.TypeText:
+		return v.redactWords(text)
+	}
+	return text
+}
+
+var vocabulary = sync.OnceValue(catalog.Vocabulary)
+
+// isOrdinary reports whether a name consists of words that the cluster's own sentences have. In a text without a code they are far
+// more likely to be words than names, and to replace them would reveal the name.
+func isOrdinary(name string) bool {
+	return !slices.ContainsFunc(strings.Fields(name), func(word string) bool { return !vocabulary()[word] })
+}
+
+// introducesName reports whether only a name can follow a text: it ends with a quotation mark, or with the directory of a volume.
+func (v *View) introducesName(text string) bool {
+	if directory, isPath := strings.CutSuffix(text, "/"); isPath {
+		return v.shared[directory[strings.LastIndex(directory, "/")+1:]]
+	}
+	return strings.HasSuffix(text, `"`)
+}
+
+// redactWords replaces names in a text without a code, such as a path or an error of QEMU.
+func (v *View) redactWords(text string) string {
 	var out strings.Builder
 	for inWord := false; text != ""; {
 		name := ""
@@ -57,7 +114,7 @@ func (v *View) Redact(text string) string {
 		if name != "" {
 			size = len(name)
 		}
-		if v.names.hidden[name] {
+		if v.names.hidden[name] && (!isOrdinary(name) || v.introducesName(out.String())) {
 			out.WriteString(placeholder)
 		} else {
 			out.WriteString(text[:size])

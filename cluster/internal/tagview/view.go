@@ -8,7 +8,6 @@ package tagview
 
 import (
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -18,6 +17,8 @@ import (
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 )
 
 // View is what one user may see of one state of the database.
@@ -27,6 +28,8 @@ type View struct {
 	vms map[string]beginning
 	// shared has the names of nodes and volumes, which every user sees.
 	shared map[string]bool
+	// hidden is true for the groups whose names the user must not learn.
+	hidden map[string]bool
 	names  nameIndex
 	// lastEvent is the ID of the latest event of the state.
 	lastEvent uint64
@@ -40,13 +43,14 @@ type beginning struct {
 
 // Of returns a caller's view. It does not keep s.
 func Of(s *pb.State, caller access.Caller) *View {
-	v := &View{user: caller.User, vms: map[string]beginning{}, shared: map[string]bool{}}
+	v := &View{user: caller.User, vms: map[string]beginning{}, shared: map[string]bool{}, hidden: map[string]bool{}}
 	for name, g := range s.Groups {
 		visible := g.Type == cluster.TypeVM && caller.RoleFor(g.Tags).Includes(access.Reader)
 		if visible {
 			v.vms[name] = beginning{}
 		}
-		v.names.add(name, !visible && g.Type != cluster.TypeCluster)
+		v.hidden[name] = !visible && g.Type != cluster.TypeCluster
+		v.names.add(name, v.hidden[name])
 	}
 	for _, n := range s.Nodes {
 		v.shared[n.Name] = true
@@ -83,19 +87,8 @@ func (v *View) seesSince(name string, atMs int64) bool {
 	return v.Sees(name) && atMs >= v.vms[name].atMs
 }
 
-// vmEventPrefixes begin the kinds of events whose subject is a VM, except for those in otherEventPrefixes. The kind matters, because
-// a user may give a VM the name of a node, a volume or a user.
-var (
-	vmEventPrefixes = []string{
-		"backup-", "checkpoint", "group-", "guest-", "machine-", "migration-", "replica-", "resource-", "storage-move", "task-", "trash-restored",
-	}
-	otherEventPrefixes = []string{"backup-schedule-", "backup-target-", "migration-set"}
-)
-
 func (v *View) seesEvent(e *apipb.Event) bool {
-	begins := func(prefix string) bool { return strings.HasPrefix(e.Kind, prefix) }
-	return v.Sees(e.Subject) && e.Id >= v.vms[e.Subject].event &&
-		slices.ContainsFunc(vmEventPrefixes, begins) && !slices.ContainsFunc(otherEventPrefixes, begins)
+	return catalog.ScopeOf(e.Kind) == catalog.OfVM && v.Sees(e.Subject) && e.Id >= v.vms[e.Subject].event
 }
 
 // Shows reports whether the user may see a message at all.
@@ -143,7 +136,8 @@ func (v *View) Filter(msg proto.Message) {
 	v.filterFields(msg.ProtoReflect())
 }
 
-// nameLists are the fields that list VMs, groups or volumes. freeTexts are the fields in which the cluster may mention a VM.
+// nameLists are the fields that list VMs, groups or volumes. freeTexts are the fields without a code in which
+// the cluster may mention a VM.
 var (
 	nameLists = []protoreflect.Name{"machines", "groups", "after", "left", "away", "held", "returning", "running", "saved", "stopped"}
 	freeTexts = []protoreflect.Name{
@@ -153,10 +147,11 @@ var (
 )
 
 func (v *View) filterFields(m protoreflect.Message) {
+	messagepb.Change(m.Interface(), v.Redact)
 	m.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
 		isText := field.Kind() == protoreflect.StringKind
 		switch {
-		case field.IsMap():
+		case field.IsMap() || messagepb.IsCoded(field) || messagepb.CodedField(field) != nil:
 		case field.IsList() && field.Message() != nil:
 			keepIf(value.List(), func(item protoreflect.Value) bool { return v.Shows(item.Message().Interface()) })
 			for i := range value.List().Len() {
@@ -169,10 +164,10 @@ func (v *View) filterFields(m protoreflect.Message) {
 		case !isText || !slices.Contains(freeTexts, field.Name()):
 		case field.IsList():
 			for i := range value.List().Len() {
-				value.List().Set(i, protoreflect.ValueOfString(v.Redact(value.List().Get(i).String())))
+				value.List().Set(i, protoreflect.ValueOfString(v.redactWords(value.List().Get(i).String())))
 			}
 		default:
-			m.Set(field, protoreflect.ValueOfString(v.Redact(value.String())))
+			m.Set(field, protoreflect.ValueOfString(v.redactWords(value.String())))
 		}
 		return true
 	})

@@ -11,10 +11,13 @@ import (
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 func shopView(events ...*pb.Event) *View {
 	s := &pb.State{Groups: map[string]*pb.Group{}, Nodes: map[uint64]*pb.Node{1: {Name: "s1"}}, Events: events}
+	s.Volumes = map[string]*pb.Volume{"Volume1": {}}
 	for name, tag := range map[string]string{"web": "Shop", "pay 2": "shop", "s1": "shop", "pay": "hr", "web old": "hr", "бух": ""} {
 		s.Groups[name] = &pb.Group{Name: name, Type: cluster.TypeVM, Tags: []string{tag}}
 	}
@@ -32,7 +35,7 @@ func TestRedactHidesWholeNamesOnly(t *testing.T) {
 		"бухта \xff pay":                   "бухта \xff (another VM)",
 		"":                                 "",
 	} {
-		if got := v.Redact(text); got != want {
+		if got := v.Redact(message.Plain(text)).String(); got != want {
 			t.Errorf("Redact(%q) = %q, want %q", text, got, want)
 		}
 	}
@@ -82,5 +85,29 @@ func TestStatusHasNothingOfOtherVMs(t *testing.T) {
 	}
 	if len(status.Groups) != 1 || len(status.Rules) != 1 || !slices.Equal(status.Nodes[0].Groups, []string{"web"}) {
 		t.Errorf("the filtered status lacks the user's own VM:\n%s", text)
+	}
+}
+
+func TestOrdinaryWordsAreHiddenOnlyAsNames(t *testing.T) {
+	s := &pb.State{Groups: map[string]*pb.Group{"web": {Name: "web", Type: cluster.TypeVM, Tags: []string{"shop"}}}}
+	for _, name := range []string{"backup", "the", "disk"} {
+		s.Groups[name] = &pb.Group{Name: name, Type: cluster.TypeVM}
+	}
+	v := Of(s, access.Caller{Role: access.TagUser, Grants: access.NewGrants(access.Grant{Role: access.Reader, Tag: "shop"})})
+	for _, text := range []message.Text{
+		catalog.WaitOrCancel.With(catalog.TaskInProgress.With(catalog.NounBackup.With()), "clusterctl backup cancel web"),
+		catalog.DiskCopyFailed.With("web", "the disk of the backup is gone"),
+		message.Plain("the backup of web failed: its disk is full"),
+	} {
+		if got := v.Redact(text); got != text {
+			t.Errorf("Redact(%q) = %q, want it unchanged", text, got)
+		}
+	}
+	got := v.Redact(catalog.HasVMKeptApart.With(message.ListOf([]string{"web", "backup"}, ", ")))
+	if want := catalog.HasVMKeptApart.With(message.ListOf([]string{"web", placeholder}, ", ")); got != want {
+		t.Errorf("a list with a hidden VM became %q with %+v, want %q", got, got.Message(), want)
+	}
+	if !v.Shows(&apipb.Event{Kind: "disk-copy-failed", Subject: "web"}) || v.Shows(&apipb.Event{Kind: "backup-missed", Subject: "web"}) {
+		t.Error("want the failed copy of web shown, and the missed schedule of the same name hidden")
 	}
 }

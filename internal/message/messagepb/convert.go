@@ -34,7 +34,9 @@ func AllOf(texts []message.Text) (out []*Message) {
 }
 
 // SplitAll is Split for a list.
-func SplitAll(texts []message.Text) ([]string, []*Message) { return message.Strings(texts), AllOf(texts) }
+func SplitAll(texts []message.Text) ([]string, []*Message) {
+	return message.Strings(texts), AllOf(texts)
+}
 
 // Text returns the text that has this code and the given English. m may be nil.
 func (m *Message) Text(english string) message.Text {
@@ -97,6 +99,58 @@ func IsCoded(f protoreflect.FieldDescriptor) bool {
 // CodedField returns the field that has the code of a field's sentence, or nil.
 func CodedField(f protoreflect.FieldDescriptor) protoreflect.FieldDescriptor {
 	return f.ContainingMessage().Fields().ByName(prefix + f.Name())
+}
+
+// Change replaces each text of m that can have a code, but not those of the messages within m.
+func Change(m proto.Message, change func(message.Text) message.Text) {
+	in := m.ProtoReflect()
+	fields := in.Descriptor().Fields()
+	for i := range fields.Len() {
+		field := fields.Get(i)
+		coded := CodedField(field)
+		if coded == nil || !in.Has(field) {
+			continue
+		}
+		if field.IsList() {
+			changeList(in.Mutable(field).List(), in.Mutable(coded).List(), change)
+			continue
+		}
+		old, _ := in.Get(coded).Message().Interface().(*Message)
+		english, code := Split(change(old.Text(in.Get(field).String())))
+		in.Set(field, protoreflect.ValueOfString(english))
+		in.Clear(coded)
+		if code != nil {
+			in.Set(coded, protoreflect.ValueOfMessage(code.ProtoReflect()))
+		}
+	}
+}
+
+func changeList(english, coded protoreflect.List, change func(message.Text) message.Text) {
+	if coded.Len() != english.Len() {
+		coded.Truncate(0)
+	}
+	for i := range english.Len() {
+		var old *Message
+		if coded.Len() > 0 {
+			old, _ = coded.Get(i).Message().Interface().(*Message)
+		}
+		text := change(old.Text(english.Get(i).String()))
+		english.Set(i, protoreflect.ValueOfString(text.String()))
+		if coded.Len() > 0 {
+			coded.Set(i, protoreflect.ValueOfMessage(AllOf([]message.Text{text})[0].ProtoReflect()))
+		}
+	}
+}
+
+// EqualWithoutCodes is proto.Equal for a report and what the database has stored of one, which lacks the codes in an older format.
+func EqualWithoutCodes(a, b proto.Message) bool {
+	if proto.Equal(a, b) {
+		return true
+	}
+	a, b = proto.Clone(a), proto.Clone(b)
+	Strip(a)
+	Strip(b)
+	return proto.Equal(a, b)
 }
 
 // Strip removes all codes from m, and from the messages within it.

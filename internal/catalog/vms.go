@@ -1,0 +1,285 @@
+package catalog
+
+// Events about VMs and groups.
+var (
+	JobFailed         = event("job-failed", warning, "{job} has failed on {node}: {cause}")
+	GroupAdded        = event("group-added", info, "{vm} is highly available, owned by {node}")
+	GroupRemoved      = event("group-removed", info, "{vm} is no longer highly available")
+	GroupWanted       = event("group-wanted", info, "{vm} will be {word}")
+	GroupMoved        = event("group-moved", byState, "{move}")
+	GroupState        = event("group-state", byState, "{vm} is {state:word} on {node}{reason}")
+	GroupRenamed      = event("group-renamed", info, "{old:vm} is now named {vm}")
+	GroupSaving       = event("group-saving", info, "{vm} is being saved")
+	GroupSavingToMove = event("group-saving.to-move", info, "{vm} is being saved, and will continue on {node}")
+	GroupNotSaved     = event("group-not-saved", warning, "{vm} was not saved: {reason}")
+	GroupSaved        = event("group-saved", info, "{vm} is saved, with {bytes} bytes of state on {volume}")
+	GroupNotMoved     = event("group-not-moved", warning, "{vm} continues on {node} instead: {cause}")
+	GroupMovedSaved   = event("group-moved.saved", info, "{move}")
+	GroupStateRefused = event("group-state-refused", severe,
+		"the saved state of {vm} cannot be used, and is kept: {reason}. Try again with `{action}`, or discard it with "+
+			"`{action2}` to start from the disk",
+		"vm start {vm:sh}", "vm discard-state {vm:sh}")
+	GroupStateLost = event("group-state-lost", warning,
+		"{vm} starts from its disk, as after a loss of power: its saved state was already used, and the process that used it has ended")
+	GroupResumed       = event("group-resumed", info, "{vm} continues on {node} from its saved state")
+	GroupDiscarded     = event("group-discarded", byState, "the saved state of {vm} is discarded: it starts from its disk")
+	GroupWantedControl = event("group-wanted.control", info, "{vm} will be {participle}")
+	GroupStateControl  = event("group-state.control", info, "{vm} is {state:word} on {node}{reason}")
+	MachineFilesLost   = event("machine-files-lost", severe,
+		"{vm} runs with files that were deleted, moved or replaced: {lost}. Do not stop it: a deleted disk exists only until "+
+			"then. Copy the data out of the guest, or see \"Deleted files\" in recovery.md")
+	MachineFilesFound = event("machine-files-found", info, "all files with which {vm} runs exist again")
+	GuestFailed       = event("guest-failed", severe, "{vm} on {node} is unhealthy: {detail}")
+	GuestWell         = event("guest-well", info, "{vm} on {node} is healthy again")
+	GuestReset        = event("guest-reset", warning, "{vm} is reset on {node}: {reason}")
+	GuestMoved        = event("guest-moved", warning,
+		"{vm} is moving to {to:node}, because it is unhealthy on {owner:node}: {reason}")
+	GuestRestartedElsewhere = event("guest-restarted.elsewhere", warning,
+		"{vm} is being stopped on {node}, to start on another node: {reason}")
+	GuestRestarted = event("guest-restarted", warning, "{vm} is being restarted on {node}: {reason}")
+)
+
+// Refusals about VMs and groups.
+var (
+	StartFailed    = phrase("start-failed", "start {vm}: {cause}")
+	NodeEpochEnded = phrase("node-epoch-ended",
+		"epoch {node_epoch} of the node has ended: noded is {state:word} at epoch {node_epoch2}")
+	QEMUHasNotResponded = phrase("qemu-has-not-responded", "QEMU has not responded")
+	GuestCannotContinue = phrase("guest-cannot-continue", "the guest cannot continue")
+	DetachFailed        = phrase("detach-failed", "detach the disks of a restore point from {vm}: {cause}")
+	HostFileOutside     = phrase("host-file-outside",
+		"{path} {reason} {places}, and a request over the network cannot give a VM other files: upload it with `{action}`, or "+
+			"run this command as root on the node that has it",
+		"media add FILE")
+	NoSuchHostFile        = phrase("no-such-host-file", "there is no file {path}: see `{action}`", "media list")
+	UntrustedSettingsPath = phrase("untrusted-settings-path",
+		"{path} is not below {storage}, and users other than root can write the settings in {folder}, which name it: {chown_advice}")
+	LinkOutsideStorage = phrase("link-outside-storage",
+		"{path} is a link to a file outside {storage}: name the file itself in {settings_path}")
+	OutsideUntrustedDirectory = phrase("outside-untrusted-directory",
+		"{lies} is outside the directory {folder}, whose settings can be written by users other than root: {chown_advice}")
+	OutsideVMDirectory = phrase("outside-vm-directory", "it is outside the VM's directory")
+	InOtherVMDirectory = phrase("in-other-vm-directory", "it is in the directory of another VM or group")
+	DiskSharedWithVM   = phrase("disk-shared-with-vm",
+		"{vm} uses {disk}, and so does {other:vm}: copy that disk, and name the copy in {settings_path}")
+	IdentityDuplicate = phrase("identity-duplicate",
+		"{vm} has {both}, which {other:vm} has too: if it is a copy, `{action}` gives it a UUID and addresses of its own",
+		"vm add {vm:sh} --new-identity")
+	LoadNotMeasured    = phrase("load-not-measured", "not measured yet")
+	ImageNameAmbiguous = phrase("image-name-ambiguous",
+		"there are several images named {name:q}: specify one by its path, {paths}")
+	ImageNameCase = phrase("image-name-case",
+		"there is no image {name:q}, but several names differ from it only in case: write the name exactly as `{action}` shows it",
+		"media list")
+	NoSuchImage = phrase("no-such-image",
+		"there is no image {name:q}: see `{action}`, and upload one with `{action2}`",
+		"media list", "media add FILE")
+	ImagePathRelative = phrase("image-path-relative",
+		"give an absolute path or the name of an uploaded image, not {named:q}")
+	NoSuchFileOnNode = phrase("no-such-file-on-node",
+		"there is no file {path} on {node}: give an existing file or an uploaded image (`{action}`)",
+		"media list")
+	ImageBeingCopied = phrase("image-being-copied",
+		"the disks of {vm} are still being copied from {path}: wait for that (`{action}`)",
+		"task list")
+	ImageInUse = phrase("image-in-use",
+		"{path} is used by {names:vm}: eject it first with `{action}`",
+		"vm eject {names2:sh}")
+	ImageMaybeInUse = phrase("image-maybe-in-use",
+		"VMs on {unknown} may use {path}, and their settings cannot be read now: see `{action}`",
+		"csv list")
+	ResumeDiskStillFails = phrase("resume-disk-still-fails",
+		"the disk of {vm} still fails: QEMU has paused it again ({status:word})")
+	SaveFailed     = phrase("save-failed", "save {vm}: {cause}")
+	SaveOutOfSpace = phrase("save-out-of-space",
+		"{volume} ran out of space: the VM's memory needs up to {memory:MiB} MiB, and the volume has other users too: {cause}")
+	SaveSpaceUnknown = phrase("save-space-unknown", "determine the free space for the VM's state: {cause}")
+	SaveNeedsSpace   = phrase("save-needs-space",
+		"{volume} has too little space: the state can be as large as the memory, {memory:MiB} MiB, and {free:MiB} MiB are free")
+	SavedStateDiscarded = phrase("saved-state-discarded", "its saved state {saved} was discarded in the meantime")
+	SavedStateUnfit     = phrase("saved-state-unfit", "its saved state cannot be restored here: {bad}")
+	StartCancelled      = phrase("start-cancelled", "its start was cancelled")
+	VMStillStarting     = phrase("vm-still-starting", "a VM is still being started: {cause}")
+	NotUTF8             = phrase("not-utf8", "it is not UTF-8")
+	ControlCharacter    = phrase("control-character",
+		"it contains the control character or line break {number}: remove that")
+	TagTooLong = refusalOf("tag", "tag-too-long",
+		"the tag {tag}... has {count} bytes: shorten it to {max_tag_bytes}")
+	TagInvalid        = refusalOf("tag", "tag-invalid", "{tag:q} cannot be a tag: {cause}")
+	TagsChanged       = phrase("tags-changed", "the tags of {vm} have changed")
+	GroupCommandEmpty = phrase("group-command-empty", "the command to add a group contains no group")
+	GroupExists       = refusalOf("name", "group-exists",
+		"a VM or group named {vm} already exists: choose another name")
+	AlreadyHighlyAvailable = phrase("already-highly-available", "{vm} is already highly available")
+	GroupWithResources     = phrase("group-with-resources",
+		"{vm} must be created without resources: add them with `{action}`",
+		"resource add")
+	VolumeBeingRemoved   = phrase("volume-being-removed", "{volume} is being removed")
+	StopItFirst          = phrase("stop-it-first", "{vm} is not off: stop it first")
+	SavedCannotBeRemoved = refusalOf("discard-state", "saved-cannot-be-removed",
+		"{vm} is saved: start it and shut it down first, or discard its saved state with --discard-state")
+	GroupIsCluster = phrase("group-is-cluster",
+		"{vm} is the cluster itself, not a VM: change its address with `{action}`",
+		"cluster set --ip")
+	DesireMissing         = phrase("desire-missing", "the command for {vm} says neither start nor stop")
+	GroupWithoutResources = phrase("group-without-resources",
+		"{vm} has no resources yet: add some with `{action}`",
+		"resource add {vm:sh}")
+	CannotStart  = phrase("cannot-start", "{vm} cannot start: {replica_holds}")
+	OwnerDrained = phrase("owner-drained",
+		"{node}, the owner of {vm}, is drained, and no other node can run it: end the drain with `{action}`",
+		"node resume {node:sh}")
+	FormerOwnerNotFenced    = phrase("former-owner-not-fenced", "{node} owned {vm} and is not yet fenced")
+	OwnerIsUp               = phrase("owner-is-up", "{node} owns {vm} and is up")
+	DisarmedKeepsOwner      = phrase("disarmed-keeps-owner", "the cluster is disarmed: {vm} stays with {node}")
+	GroupReportEmpty        = phrase("group-report-empty", "the report on {vm} is empty")
+	SavedStateDiffers       = phrase("saved-state-differs", "{vm} has the saved state {id}, not {saved}")
+	GuestCannotHaveShutDown = phrase("guest-cannot-have-shut-down", "{vm} is {state:word}, and its guest cannot have shut down")
+	VMHasEnded              = phrase("vm-has-ended", "{vm} has ended")
+	DoesNotStart            = phrase("does-not-start", "{vm} does not start: {reason}")
+	RenameNeedsVM           = phrase("rename-needs-vm", "{vm} is not a VM, and keeps its name")
+	StopVMFirst             = phrase("stop-vm-first", "{vm} is not off: stop it first with `{action}`", "vm stop {vm:sh}")
+	RenameOfSavedVM         = phrase("rename-of-saved-vm", "{vm} is saved: start it and shut it down first")
+	SaveNeedsVM             = phrase("save-needs-vm", "{vm} is a group of resources: only a VM can be saved")
+	AlreadySaved            = phrase("already-saved", "{vm} is already saved: continue it with `{action}`", "vm start")
+	SaveNeedsRunningVM      = phrase("save-needs-running-vm",
+		"{vm} is not running (it is {state:word}): only a running VM can be saved")
+	SaveHasEnded       = phrase("save-has-ended", "save {id} of {vm} has ended")
+	SavedStateUsed     = phrase("saved-state-used", "the saved state {id} of {vm} was already used")
+	ResumeAttemptEnded = phrase("resume-attempt-ended", "attempt {attempt} to restore {vm} has ended")
+	MeantToStayOff     = phrase("meant-to-stay-off", "{vm} is meant to stay off")
+	NoSavedState       = phrase("no-saved-state", "{vm} has no saved state")
+	MoveNeedsStoppedVM = phrase("move-needs-stopped-vm",
+		"{vm} is not off (it is {state:word}): move a running VM with `{action}`",
+		"live-migrate {vm:sh}")
+	MoveCommandEmpty = phrase("move-command-empty", "the command to move {vm} names no node")
+	ControlMissing   = phrase("control-missing", "the command for {vm} says neither restart, reset, pause nor resume")
+	ControlNeedsVM   = phrase("control-needs-vm", "{vm} is not a VM: only a VM can be {participle}")
+	ResumeItFirst    = phrase("resume-it-first", "{vm} is paused: run `{action}` first", "vm resume {vm:sh}")
+	PausedByFault    = phrase("paused-by-fault",
+		"{vm} cannot be {participle}, because a fault has paused it{reason}. It resumes by itself when that is repaired; "+
+			"`{action}` cuts its power",
+		"vm stop {vm:sh} --hard")
+	ControlNeedsRunningVM = phrase("control-needs-running-vm",
+		"{vm} is not running (it is {state:word}), so it cannot be {participle}: start it with `{action}`",
+		"vm start {vm:sh}")
+	ControlHasEnded = phrase("control-has-ended", "the {noun} of {vm} has ended")
+	IdentityRunning = phrase("identity-running",
+		"{vm} has {shared}, with which {other:vm} runs: stop one of them. If it is a copy, `{action}` and `{action2}` give it a "+
+			"UUID and addresses of its own",
+		"vm remove {vm:sh}", "vm add {vm:sh} --new-identity")
+	WatchEmpty = refusalOf("watch", "watch-empty",
+		"nothing is watched: name the agent, the disk, qemu or a service")
+	WatchedServiceInvalid = refusalOf("watch-service", "watched-service-invalid",
+		"the service to watch must be one line of at most {max_service} bytes")
+	WatchDelayRange = refusalOf("watch-after", "watch-delay-range",
+		"a failure must last from {min_watch_after} to {max_watch_after} before an action is taken, not {after}")
+	WatchActionInvalid = refusalOf("watch-action", "watch-action-invalid", "the action must be event, reset or move")
+	WatchLimitTooHigh  = refusalOf("watch-limit", "watch-limit-too-high",
+		"at most {max_watch_acts} resets or moves can be counted, not {max_acts}")
+	WatchPeriodRange = refusalOf("watch-period", "watch-period-range",
+		"resets and moves are counted within {minute} to {max_watch_period}, not within {period}")
+	NothingWatched     = phrase("nothing-watched", "nothing in {vm} is watched")
+	DisarmedLeftAsItIs = phrase("disarmed-left-as-it-is", "the cluster is disarmed: {vm} is left as it is")
+	NotWatchedOrBusy   = phrase("not-watched-or-busy", "{vm} is not watched, or another operation on it is in progress")
+	WatchLimitReached  = phrase("watch-limit-reached",
+		"{vm} was reset or moved {count} times within {period}, which is the limit")
+	WatchActionMissing = phrase("watch-action-missing", "the command for {vm} names no valid action")
+)
+
+// Reasons and other parts of sentences about VMs and groups.
+var (
+	VMGone                = phrase("vm-gone", "the VM is gone")
+	ProcessEnded          = phrase("process-ended", "its process ended")
+	StartsOnKVM           = phrase("starts-on-kvm", "it starts on a node with KVM")
+	KilledWaitsForDisk    = phrase("killed-waits-for-disk", "its process was killed, and the kernel still waits for its disk")
+	QEMUDoesNotAnswer     = phrase("qemu-does-not-answer", "QEMU does not answer")
+	VolumeIsFull          = phrase("volume-is-full", "{volume} is full")
+	DiskHasFailed         = phrase("disk-has-failed", "its disk failed")
+	WaitsForLUN           = phrase("waits-for-lun", "it waits for {volume}: no node reaches the LUN{reason}")
+	WritesMayBeInProgress = phrase("writes-may-be-in-progress",
+		"writes to {volumes:volume} may still be in progress, and the LUN does not respond")
+	WithCause         = phrase("with-cause", "{text}: {cause}")
+	StoppedToLeave    = phrase("stopped-to-leave", "it is leaving the cluster, and stopped everything")
+	StoppedAfterLease = phrase("stopped-after-lease", "its lease had expired, and it stopped everything")
+	OrMediaDirectory  = phrase("or-media-directory", " or {media}")
+	IsNotBelow        = phrase("is-not-below", "is not below")
+	LinksOutside      = phrase("links-outside", "is a link to a file that is not below")
+	ChownAdvice       = phrase("chown-advice",
+		"to allow it, run `chown root: {folder} {settings_path} && chmod go-w {folder} {settings_path}`")
+	ResumeDiskFailedAgain = phrase("resume-disk-failed-again",
+		"{vm} stays paused for now, because its disk has just failed again")
+	StoppedForShutdown     = phrase("stopped-for-shutdown", "it is shutting down, and stopped everything")
+	WasCancelled           = phrase("was-cancelled", "it was cancelled")
+	PoweredOff             = phrase("powered-off", "it was powered off")
+	PoweredOffAfterTimeout = phrase("powered-off-after-timeout",
+		"it was powered off, because its guest had not shut down after {timeout}")
+	PoweredOffGuestStuck = phrase("powered-off-guest-stuck", "it was powered off, because its guest could not continue")
+	PoweredOffQEMUSilent = phrase("powered-off-qemu-silent", "it was powered off, because QEMU did not respond")
+	NoSuchGroup          = phrase("no-such-group",
+		"there is no group {vm:q}: see `{action}`; make a new VM highly available with `{action2}`",
+		"group list", "vm add")
+	NamedGroup             = phrase("named-group", "group {vm}")
+	Retrying               = phrase("retrying", "retrying: {reason}")
+	WaitingForTurn         = phrase("waiting-for-turn", "waiting for its turn")
+	VMsAndMore             = phrase("vms-and-more", "{vms:vm} and {more} more")
+	VMName                 = phrase("vm-name", "{vms:vm}")
+	ColonReason            = phrase("colon-reason", ": {reason}")
+	FailedOverTwice        = phrase("failed-over-twice", "it was failed over in both clusters")
+	PeerStoppedReplicating = phrase("peer-stopped-replicating", "{peer} no longer replicates it")
+	NounGroup              = phrase("noun-group", "group")
+	NoSuchVolume           = phrase("no-such-volume", "there is no volume {volume:q}: see `{action}`", "csv list")
+	VMWasRemoved           = phrase("vm-was-removed", "the VM was removed")
+	ItWillBe               = phrase("it-will-be", "it will be {word}")
+	AskedToKeepRunning     = phrase("asked-to-keep-running", "it was asked to keep running")
+	AskedToRun             = phrase("asked-to-run", "the VM was asked to run")
+	LostWithNode           = phrase("lost-with-node", "it was lost with its node")
+	VMGivenToAnotherNode   = phrase("vm-given-to-another-node", "the VM was given to another node")
+	ItsNodeWasLost         = phrase("its-node-was-lost", "its node was lost")
+	ProcessEndedRestarts   = phrase("process-ended-restarts", "its process ended, and it starts again")
+	StartedOnOldVolume     = phrase("started-on-old-volume", "the VM was started on its old volume")
+	VMUnknown              = phrase("vm-unknown", "there is no machine {vm:q}")
+	NounVMOrGroup          = phrase("noun-vm-or-group", "VM or group")
+	SavedToContinue        = phrase("saved-to-continue", "it was saved to continue there")
+	RestartsFromDisk       = phrase("restarts-from-disk", "{vm} restarts from its disk on {node}: {reason}")
+	MovedBetweenNodes      = phrase("moved-between-nodes", "{vm} moved from {from:node} to {to:node}: {reason}")
+	CouldNotContinue       = phrase("could-not-continue", "it could not continue on {node}: {reason}")
+	AdministratorRequested = phrase("administrator-requested", "an administrator requested it")
+	ParticiplePaused       = phrase("participle-paused", "paused")
+	BeingDone              = phrase("being-done", "being {participle}")
+	AskedToResume          = phrase("asked-to-resume", "the VM was asked to resume")
+	OnRequest              = phrase("on-request", "on request")
+	ByCuttingPower         = phrase("by-cutting-power", "by cutting its power")
+	VMProcessHasEnded      = phrase("vm-process-has-ended", "the VM's process has ended")
+	VMWasStopped           = phrase("vm-was-stopped", "the VM was stopped")
+	VMWasSaved             = phrase("vm-was-saved", "the VM was saved")
+	GuestShutDownRestarts  = phrase("guest-shut-down-restarts", "its guest has shut down, and it starts again")
+	GuestShutDownStaysOff  = phrase("guest-shut-down-stays-off", "its guest has shut down, and it stays off")
+	TheUUID                = phrase("the-uuid", "the UUID {uuid}")
+	TheMACAddress          = phrase("the-mac-address", "the MAC address {mac}")
+	GuestAsleep            = phrase("guest-asleep", "its guest has gone to sleep, and is being woken")
+	QEMUInternalError      = phrase("qemu-internal-error", "QEMU has stopped it after an internal error")
+	GuestCrashed           = phrase("guest-crashed", "its guest has crashed")
+	GuestWatchdogExpired   = phrase("guest-watchdog-expired", "the watchdog of its guest has expired")
+	GuestOffQEMURemains    = phrase("guest-off-qemu-remains", "its guest has shut down, but QEMU has not exited")
+	StoppedByDebugger      = phrase("stopped-by-debugger", "a debugger has stopped it")
+	ForeignSnapshotSaving  = phrase("foreign-snapshot-saving", "another program is saving a snapshot of it")
+	ForeignSnapshotLoading = phrase("foreign-snapshot-loading", "another program is loading a snapshot of it")
+	ForeignReplication     = phrase("foreign-replication", "another program is replicating it")
+	QEMUStateUnknown       = phrase("qemu-state-unknown", "QEMU reports the unknown state {paused}")
+	ResumeAbandoned        = phrase("resume-abandoned", "an attempt to restore it was given up")
+	ClusterdRestarted      = phrase("clusterd-restarted", "clusterd was restarted")
+	ClusterdStoppedInSave  = phrase("clusterd-stopped-in-save", "clusterd on its node was stopped or killed during the save")
+	CauseForTime           = phrase("cause-for-time", "{what} for {after}")
+	QEMUSilent             = phrase("qemu-silent", "QEMU has not answered")
+	DiskSilent             = phrase("disk-silent", "its disk has not answered")
+	GuestAgentSilent       = phrase("guest-agent-silent", "its guest agent has not answered")
+	ServiceNotWatchable    = phrase("service-not-watchable", "{service} cannot be watched: {blind}")
+	ServiceUnhealthy       = phrase("service-unhealthy", "{service} has been unhealthy")
+	ButDisarmed            = phrase("but-disarmed", "; the cluster is disarmed")
+	ButWatchLimit          = phrase("but-watch-limit",
+		"; it was reset or moved {count} times within {period}, which is the limit")
+	ButResetUseless  = phrase("but-reset-useless", "; a reset cannot repair its disk")
+	ButFailoverLimit = phrase("but-failover-limit", "; it has reached the limit of its failovers")
+	ButNoOtherNode   = phrase("but-no-other-node", "; no other node can run it")
+)

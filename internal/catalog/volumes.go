@@ -1,0 +1,150 @@
+package catalog
+
+// Events about disks and volumes.
+var (
+	DiskAdded            = event("disk-added", info, "{disk} is {id}, {bytes:MiB} MiB")
+	QuorumSet            = event("quorum-set", info, "quorum is {mode:word}: {reason}")
+	WitnessHosted        = event("witness-hosted", info, "{node} hosts the witness")
+	WitnessDropped       = event("witness-dropped", info, "{disk} is no longer the witness")
+	CSVEnabled           = event("csv-enabled", info, "shared volumes are enabled")
+	VolumeAdded          = event("volume-added", info, "{volume} is on {disk}, coordinated by {node}")
+	VolumeMoved          = event("volume-moved", byState, "{volume} is now coordinated by {node}: {reason}")
+	VolumeState          = event("volume-state", byState, "{volume} is {state:word} on {node}{reason}")
+	VolumeGrown          = event("volume-grown", info, "{volume} now has {to:MiB} MiB, it had {from}")
+	VolumeAddedDirectory = event("volume-added.directory", info, "{volume} is in the directory {directory}")
+	StorageMoveLeft      = event("storage-move-left", info,
+		"files of {vm} are left on {volume}, and are removed when that volume answers")
+	KeyRemoved = event("key-removed", info,
+		"{node} can no longer write to {volume}: the LUN is back, and the key of that node was removed from it")
+	VolumeFull = event("volume-full", severe,
+		"{volume} is full: VMs that need more space are paused, and continue by themselves when {room_to_resume:MiB} MiB are "+
+			"free. {help_with_space}")
+	VolumeFullOver = event("volume-full.over", info,
+		"{volume} has {free:MiB} MiB free again: the VMs that were paused continue")
+	VolumeSpace = event("volume-space", byState,
+		"{volume} is {percent} % full, {free:MiB} MiB are free. {help_with_space}")
+	VolumeSpaceBelow = event("volume-space.below", info,
+		"{volume} is now {percent} % full, below {warned} %: {free:MiB} MiB are free")
+	VolumeSet              = event("volume-set", info, "the space warning thresholds of {volume} are now {warn_at} %")
+	NodeDiskRestored       = event("node-disk-restored", info, "{node} can write to its system disk again")
+	NodeDiskFailed         = event("node-disk-failed", warning, "{node} cannot write to its system disk: {fault}")
+	VolumeMaintenance      = event("volume-maintenance", byState, "{volume} goes into maintenance{names}")
+	VolumeMaintenanceEnded = event("volume-maintenance.ended", info, "{volume} is in use again{names}")
+	VolumeRemoving         = event("volume-removing", byState, "{volume} will be removed from the cluster")
+	VolumeRemoved          = event("volume-removed", byState,
+		"{volume} was removed from the cluster: its data is still on {disk}{directory}")
+	VolumeMove = event("volume-move", info,
+		"the coordinator of {volume} will be {to:node} instead of {coordinator:node}: {reason}")
+	VolumeMovedReleased = event("volume-moved.released", info,
+		"{volume} is now coordinated by {coordinator:node}: {node} has released it")
+	VolumeStays = event("volume-stays", warning,
+		"{volume} is still coordinated by {coordinator:node}: {node} went down before it took over")
+	VolumeUnmapOff    = event("volume-unmap.off", info, "{volume} no longer returns free space to the SAN")
+	VolumeUnmapOn     = event("volume-unmap.on", info, "{volume} returns free space to the SAN, at up to {size}/s")
+	VolumeUnmapFailed = event("volume-unmap.failed", warning,
+		"{volume} cannot return free space to the SAN: {fault}. The coordinator retries; to test the SAN again, run `{action}`",
+		"csv unmap on {volume:sh}")
+)
+
+// Refusals about disks and volumes.
+var (
+	DiskNotInCluster    = phrase("disk-not-in-cluster", "there is no disk {settings:q}")
+	LUNIdentityDiffers  = phrase("lun-identity-differs", "{url} is the LUN {id:q}, not {id2:q}")
+	DiskWithoutIdentity = phrase("disk-without-identity",
+		"the disk has no identity (VPD page 0x83): the SAN must give it one")
+	DiskClaimWithoutID = phrase("disk-claim-without-id", "the claim on {disk} has no id")
+	DiskBeingPrepared  = phrase("disk-being-prepared",
+		"{disk} is being prepared by {node}, as {purpose}: wait until that has finished")
+	DiskClaimedMeanwhile = phrase("disk-claimed-meanwhile",
+		"{disk} was claimed meanwhile by {node}, as {purpose}: see `{action}`, and try again",
+		"disk list")
+	WitnessOnVolume    = refusalOf("witness", "witness-on-volume", "{disk} holds a volume and cannot be the witness")
+	WitnessOnGroupDisk = refusalOf("witness", "witness-on-group-disk",
+		"{disk} is a group's disk and cannot be the witness")
+	ModeNeedsShare     = refusalOf("share", "mode-needs-share", "the mode {mode:word} needs a directory of a share")
+	FormerWitnessVotes = phrase("former-witness-votes",
+		"the previous witness still has a vote: try again when `{action}` no longer lists it",
+		"quorum show")
+	VoterNotWitness       = phrase("voter-not-witness", "voter {voter} is not the witness")
+	VoterNotFormerWitness = phrase("voter-not-former-witness", "voter {voter} is not the previous witness")
+	VolumesStillExist     = phrase("volumes-still-exist",
+		"shared volumes cannot be disabled while {count} exist: remove them first with `{action}`",
+		"csv remove")
+	VolumesNotEnabled     = phrase("volumes-not-enabled", "shared volumes are not enabled: run `{action}` first", "csv enable")
+	VolumeExists          = refusalOf("name", "volume-exists", "a volume named {volume} already exists")
+	CoordinatorNotUp      = phrase("coordinator-not-up", "{node} is not up and cannot coordinate {volume}")
+	CoordinatorIsUp       = phrase("coordinator-is-up", "{node} coordinates {volume} and is up")
+	CoordinatorMayWrite   = phrase("coordinator-may-write", "{node} coordinated {volume} and may still write to it")
+	CoordinatorKeyRemains = phrase("coordinator-key-remains",
+		"{node} coordinated {volume}, and its key has not been removed from the LUN yet")
+	ReportOfEndedEpoch = phrase("report-of-ended-epoch",
+		"the report of node {node_name} is from epoch {node_epoch}, which has ended")
+	VolumeOpenedAgain      = phrase("volume-opened-again", "{volume} was opened again since node {node_name} closed it")
+	VolumeGrowthImpossible = phrase("volume-growth-impossible",
+		"{volume} cannot have grown from {from} to {to} bytes on a LUN of {lun}")
+	VolumeIsDirectory = phrase("volume-is-directory",
+		"{volume} is in the directory {directory}: it has neither a disk nor a coordinator")
+	VolumeDirectoryInvalid = phrase("volume-directory-invalid",
+		"the directory {directory:q} must be an absolute path with an id, and without a disk")
+	DirectoryIsVolume     = phrase("directory-is-volume", "{directory} is already the volume {volume}")
+	VMVolumeInMaintenance = phrase("vm-volume-in-maintenance",
+		"{vm} is on {volume}, which is in maintenance: end that first with `{action}`",
+		"csv maintenance off {volume:sh}")
+	DirectoryCommandEmpty = phrase("directory-command-empty", "the command describes no directory of a node")
+	TooManyThresholds     = refusalOf("warn-at", "too-many-thresholds",
+		"{count} thresholds are too many: the limit is {max_warn_at}")
+	ThresholdInvalid = refusalOf("warn-at", "threshold-invalid",
+		"thresholds are percentages from 1 to 100, each above the one before: {number} is not")
+	CoordinatorMoveInProgress = phrase("coordinator-move-in-progress",
+		"the coordinator of {volume} is being moved to {node}: wait until that has finished")
+	VMMovingOrSaving = phrase("vm-moving-or-saving",
+		"{vm} is being moved or saved: wait until that has finished, or cancel it with `{action}`",
+		"migration cancel")
+	VMsRunOnVolume = refusalOf("stop", "vms-run-on-volume",
+		"VMs are running on {volume}: {running:vm}. Add --stop to stop them, or --save to save them")
+	VolumeHasVMs = phrase("volume-has-vms",
+		"VMs are on {volume}: {vms:vm}. Remove them from the cluster first with `{action}`",
+		"vm remove")
+	VolumeNotClosed          = phrase("volume-not-closed", "{volume} is not closed on every node")
+	AlreadyCoordinates       = refusalOf("to", "already-coordinates", "{node} already coordinates {volume}")
+	VolumeWithoutCoordinator = phrase("volume-without-coordinator",
+		"{volume} is in maintenance, or is being removed, and has no coordinator")
+	CoordinatorAlreadyMoving = phrase("coordinator-already-moving",
+		"the coordinator of {volume} is already being moved to {node}: wait until that has finished")
+	CoordinatorDown = phrase("coordinator-down",
+		"{node}, which coordinates {volume}, is not up: the cluster gives the volume to another as soon as it is fenced")
+	NewCoordinatorNotUp = refusalOf("to", "new-coordinator-not-up",
+		"{node} is not up, or is being removed, and cannot coordinate {volume}")
+	NewCoordinatorWithoutPath = refusalOf("to", "new-coordinator-without-path",
+		"{node} has lost its path to {volume} and cannot coordinate it")
+	ReleaseOfEndedEpoch = phrase("release-of-ended-epoch",
+		"the release by node {node_name} is of epoch {node_epoch}, which has ended")
+	NoCoordinatorMove = phrase("no-coordinator-move", "no move of the coordinator of {volume} is in progress")
+	UnmapOfDirectory  = phrase("unmap-of-directory",
+		"{volume} is in {directory}: trim that file system with its own tools")
+	UnmapRateRange = refusalOf("rate", "unmap-rate-range",
+		"the rate of {rate} bytes per second must be from {min_unmap_rate:size}/s to {max_unmap_rate:size}/s")
+	VolumeDiskChanged = phrase("volume-disk-changed", "{volume} is no longer on the disk that was tested: try again")
+)
+
+// Reasons and other parts of sentences about disks and volumes.
+var (
+	LUNGone            = phrase("lun-gone", "its LUN is gone")
+	TheWitness         = phrase("the-witness", "the witness")
+	NounVolume         = phrase("noun-volume", "volume")
+	NamedVolume        = phrase("named-volume", "volume {volume}")
+	DoesNotReachVolume = phrase("does-not-reach-volume", "it does not reach {volume}")
+	NoPathToDisk       = phrase("no-path-to-disk", "it has no path to {disk}")
+	SpaceAdvice        = phrase("space-advice",
+		"Remove what is not needed, or make its LUN larger at the SAN and run `{action}`",
+		"csv grow {volume:sh}")
+	ClusterdSilentAndDiskFault = phrase("clusterd-silent-and-disk-fault", "its clusterd does not answer, and {disk_fault}")
+	StopInstead                = phrase("stop-instead", "{cause}. With --stop as well, it is stopped instead")
+	WillBeStopped              = phrase("will-be-stopped", "it will be stopped")
+	ListHeld                   = phrase("list-held", "{held:word} for that")
+	LabelledList               = phrase("labelled-list", "; {label}: {vms:vm}")
+	MaintenanceWasEnded        = phrase("maintenance-was-ended", "the maintenance of its volume was ended")
+	ListStartedAgain           = phrase("list-started-again", "started again")
+	LostItsPath                = phrase("lost-its-path", "{node} has lost its path to it")
+	CoordinatorsUneven         = phrase("coordinators-uneven", "{node} coordinates {from} volumes, {node2:node} {count}")
+)
