@@ -30,7 +30,7 @@ func (t tagChecks) checkerFor(w *rightsWatch) *tagChecker {
 	if !byTag {
 		return nil
 	}
-	return &tagChecker{h: t.h, m: w.m, caller: w.caller, needed: needed, watch: w}
+	return &tagChecker{m: w.m, caller: w.caller, needed: needed, watch: w}
 }
 
 // WrapUnary implements connect.Interceptor.

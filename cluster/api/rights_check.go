@@ -25,7 +25,6 @@ import (
 
 // tagChecker checks one request of a user whose rights for it come from tags.
 type tagChecker struct {
-	h      *API
 	m      *member.Member
 	caller access.Caller
 	needed access.Role // the lowest role that may make the call

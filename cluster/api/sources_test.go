@@ -362,19 +362,24 @@ func (s *step) command() *pb.Command {
 	return s.reached
 }
 
+// cancelClaims reports whether a claim could be taken from its holder. It spares the short claim with which a failover makes its VM
+// highly available, when that is on its volume already.
+func (r *sourceRig) cancelClaims() (cancelled bool) {
+	for _, t := range r.m.DB.Clone().Claims {
+		if t.Operation != pb.Operation_OPERATION_SETTINGS_CHANGE {
+			_, err := r.apply(&pb.Command{Kind: &pb.Command_TaskCancel{TaskCancel: &pb.TaskCancel{Id: t.Id, Force: true}}})
+			cancelled = err == nil
+		}
+	}
+	return cancelled
+}
+
 // cancelAt takes the claim from the request. Before its commit that must leave nothing, and afterwards it must be refused.
 func cancelAt(r *sourceRig, s vmSource, run func() error, at *step) error {
 	var cancelled atomic.Bool
 	r.setIntercept(func(cmd *pb.Command) {
-		if !at.is(cmd) {
-			return
-		}
-		for _, t := range r.m.DB.Clone().Claims {
-			// The short claim of a failover to make its VM highly available is not what this trial is about.
-			if t.Operation != pb.Operation_OPERATION_SETTINGS_CHANGE {
-				_, err := r.apply(&pb.Command{Kind: &pb.Command_TaskCancel{TaskCancel: &pb.TaskCancel{Id: t.Id, Force: true}}})
-				cancelled.Store(err == nil)
-			}
+		if at.is(cmd) {
+			cancelled.Store(r.cancelClaims())
 		}
 	})
 	err := run()
@@ -412,6 +417,75 @@ func crashAt(r *sourceRig, s vmSource, run func() error, at *step) error {
 		return r.checkDone(s, run())
 	}
 	return r.checkDone(s, errorOf(r.root.VmAdd(r.t.Context(), connect.NewRequest(&apipb.VmAddRequest{Name: "web"}))))
+}
+
+// Whatever happens to a restore that replaces a VM, the previous disks exist: in their place, or in the trash.
+func TestReplacementLosesNothingAtAnyStep(t *testing.T) {
+	for _, crash := range []bool{false, true} {
+		err := atEachStep(t, vmSource{highlyAvailable: true, prepare: (*sourceRig).replacing},
+			func(r *sourceRig, s vmSource, run func() error, at *step) error {
+				r.setIntercept(func(cmd *pb.Command) {
+					if !at.is(cmd) {
+						return
+					}
+					if crash {
+						panic(http.ErrAbortHandler)
+					}
+					r.cancelClaims()
+				})
+				failed := run()
+				r.endClaims()
+				if beginsWith(filepath.Join(r.folder("web"), "disk0.raw"), previousWord) {
+					if failed == nil {
+						return errors.New("the restore has succeeded, but web has its previous disk")
+					}
+					return r.checkDone(s, run())
+				}
+				trashed, _ := filepath.Glob(r.folder(".trash/*/content/disk0.raw"))
+				if len(trashed) != 1 || !beginsWith(trashed[0], previousWord) {
+					return fmt.Errorf("web was replaced, but the trash has %v instead of its previous disk", trashed)
+				}
+				if !crash {
+					return r.checkDone(s, failed)
+				}
+				return r.checkWhole(s)
+			})
+		if err != nil {
+			t.Errorf("crash %v: %v", crash, err)
+		}
+	}
+}
+
+// previousWord is the disk of a VM that is to be replaced.
+const previousWord = "previous"
+
+func (r *sourceRig) replacing() func() error {
+	r.storePoint(r.target, "web", sourceUUID)
+	r.addVM("Volume1", "web", sourceUUID)
+	write(r.t, filepath.Join(r.folder("web"), "disk0.raw"), []byte(previousWord))
+	request := &apipb.BackupRestoreRequest{Point: &apipb.BackupChoice{Machine: "web", Point: pointID}, Replace: true}
+	return func() error { return drain(r.root.BackupRestore(r.t.Context(), connect.NewRequest(request))) }
+}
+
+func beginsWith(path, word string) bool {
+	data, err := os.ReadFile(path)
+	return err == nil && bytes.HasPrefix(data, []byte(word))
+}
+
+func TestVMIsNotAddedWithoutItsImportedFiles(t *testing.T) {
+	skipWithoutQEMUImg(t)
+	r := newSourceRig(t)
+	r.must(nil, r.importing(startAtOnce)())
+	image := r.group("web").Checkpoints.Fill.Source.Import.Images["disk0.raw"].Path
+	r.must(r.root.VmStop(t.Context(), connect.NewRequest(&apipb.VmStopRequest{Name: "web", Hard: true})))
+	r.must(r.root.VmRemove(t.Context(), connect.NewRequest(&apipb.VmRemoveRequest{Name: "web"})))
+	add := func() error {
+		return errorOf(r.root.VmAdd(t.Context(), connect.NewRequest(&apipb.VmAddRequest{Name: "web"})))
+	}
+	r.must(nil, os.Rename(image, image+".away"))
+	wantError(t, "vm add without the image", add(), connect.CodeFailedPrecondition, "the imported files are gone or changed")
+	r.must(nil, os.Rename(image+".away", image))
+	r.must(nil, r.checkDone(vmSource{highlyAvailable: true, incomplete: true}, add()))
 }
 
 // A crash in the exchange of two VMs leaves the previous one in the trash, and its name in the cluster without a directory.
