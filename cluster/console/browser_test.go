@@ -82,7 +82,6 @@ func TestPagesAreAccessible(t *testing.T) {
 	b.Sees("will be lost")
 	b.Accessible(axe)
 	b.Open(s.URL + "/wizard?do=validate")
-	b.Press("Next")
 	b.Accessible(axe)
 	b.Press("Do it")
 	b.Sees("What was found")

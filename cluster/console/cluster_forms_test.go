@@ -95,7 +95,7 @@ var protectionForms = []formCase{
 	{
 		"schedule&schedule=databases", "verify-every=7d&verify-boot=yes", "--verify-every 7d --verify-boot",
 		`BackupScheduleSet name: "databases" target: "nas" machines: "vWS08-SQL01" tags: "shop" every: "1h" keep: "24h" window: "always"
-		time_zone: "UTC" verify_every: "7d" verify_boot: true verify_expect: ""`,
+		time_zone: "UTC" verify_every: "7d"  verify_boot: true`,
 	},
 	{"fetch&name=gone", "", "backup fetch gone@p2 --target nas", `BackupFetch point {machine: "gone" point: "p2" target: "nas"}`},
 	{
@@ -179,7 +179,7 @@ var clusterForms = []formCase{
 	{"shutdown", "how=stop&confirm=ws08r2-cl01", "cluster shutdown --stop", `Shutdown stop: true`},
 	{"shutdown-cancel", "", "cluster shutdown --cancel", "ShutdownCancel"},
 	{"update-cancel", "", "update cancel", "UpdateCancel"},
-	{"cluster", "ip=&name=main", "cluster set --ip none\nclusterctl cluster rename main", `ClusterSet ip: "" name: "main"`},
+	{"cluster", "ip=&name=main", "cluster set --ip none --name main", `ClusterSet ip: "" name: "main"`},
 	{"cpu-model", "model=x86-64-v2", "cluster cpu set x86-64-v2", `ClusterCpuSet model: "x86-64-v2"`},
 	{"upgrade", "", "cluster upgrade", "ClusterUpgrade"},
 }

@@ -27,6 +27,7 @@ var fixedResponses = map[protoreflect.Name]string{
 		tasks {id: 7 operation: "backup" machine: "vWS08-SQL01" detail: "to nas" state: "running" done: 10737418240 total: 42949672960
 			percent: 25 begun_ms: WHEN}
 		tasks {id: 8 operation: "clone" machine: "vWS08-WEB01" state: "running" by: "anna" begun_ms: WHEN}`,
+	"TaskShow":   `id: 9 operation: "stop" machine: "vWS08-DC01" state: "running"`,
 	"TaskCancel": `state: "cancelled"`,
 	"BackupScheduleList": `
 		schedules {name: "nightly" target: "nas" every: "1d" window: "22:00-05:00" time_zone: "Europe/Berlin" keep: "7d,4w" next_ms: WHEN
@@ -45,7 +46,7 @@ var fixedResponses = map[protoreflect.Name]string{
 	"TrashList": `keep_ms: 604800000
 		entries {id: "t1" volume: "Volume1" kind: "deleted" machine: "vWS08-OLD" at_ms: WHEN expires_ms: 1796121481000 bytes: 21474836480}
 		entries {id: "t2" volume: "Volume1" kind: "disk" machine: "vWS08-DC01" disk: TEXT at_ms: WHEN expires_ms: 1796121481000 bytes: 1048576}`,
-	"TrashRestore": `name: "vWS08-OLD" entry {kind: "deleted" at_ms: WHEN}`, "TrashSet": "",
+	"TrashRestore": `name: "vWS08-OLD" entry {id: "t1" volume: "Volume1" kind: "deleted" at_ms: WHEN}`, "TrashSet": "",
 	"PlacementShow": `memory_percent: 90 reserve: 1
 		nodes {node: "WS08R2-S1" state: "up" memory_mib: 22118 memory_given_mib: 10240 cpus_given: 6 machines: 3}
 		nodes {node: "WS08R2-S2" state: "up" memory_mib: 22118 memory_given_mib: 6144 cpus_given: 4 machines: 2}`,
@@ -82,7 +83,8 @@ var fixedResponses = map[protoreflect.Name]string{
 		size: 524288000} luns {id: "naa.6004" url: "iscsi://192.168.0.1/iqn.2026-01.com.example:san/4" size: 1099511627776 holds: TEXT}}`,
 	"SanDiscover": `targets {iqn: "iqn.2026-01.com.example:san"}`, "SanLogin": "", "Describe": `bridges {bridges {name: "br0" up: true}}`,
 	"NetworkSet": "", "VirtualNetworkSet": "", "VirtualNetworkRemove": "",
-	"GroupCreate": "", "GroupSet": "", "VmRemove": "", "ResourceSet": "", "ResourceRemove": "",
+	"GroupCreate": "", "GroupSet": "", "VmRemove": "",
+	"ResourceSet": `group {name: "Files" resources {name: "name"} resources {name: "smb"}}`, "ResourceRemove": "",
 }
 
 // recordAndRespond records each request, and responds to the calls in fixedResponses.

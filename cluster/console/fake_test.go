@@ -55,16 +55,21 @@ type fake struct {
 	// withCertificate is the caller that a client certificate identifies.
 	withCertificate access.Caller
 	vms             fakeVMs
+	log             *changeLog // optional
 }
 
 func (f *fake) Services() http.Handler {
 	m := http.NewServeMux()
-	f.handleVMServices(m)
-	fixed := connect.WithInterceptors(connect.UnaryInterceptorFunc(f.recordAndRespond))
+	logged := connect.WithInterceptors()
+	if f.log != nil {
+		logged = connect.WithInterceptors(f.log)
+	}
+	f.handleVMServices(m, logged)
+	fixed := connect.WithOptions(logged, connect.WithInterceptors(connect.UnaryInterceptorFunc(f.recordAndRespond)))
 	m.Handle(apipbconnect.NewClusterServiceHandler(f, fixed))
 	m.Handle(apipbconnect.NewQuotaServiceHandler(apipbconnect.UnimplementedQuotaServiceHandler{}, fixed))
 	m.Handle(apipbconnect.NewNodeServiceHandler(apipbconnect.UnimplementedNodeServiceHandler{}, fixed))
-	m.Handle(apipbconnect.NewAccountServiceHandler(fakeAccounts{f: f}))
+	m.Handle(apipbconnect.NewAccountServiceHandler(fakeAccounts{f: f}, logged))
 	return m
 }
 
@@ -277,7 +282,8 @@ func (f *fake) VmImport(ctx context.Context, r *connect.Request[apipb.VmImportRe
 		f.say(ctx, "imports %s", r.Msg.Files)
 	}
 	return connect.NewResponse(&apipb.VmImportResponse{
-		Name: "shop", Volume: "Volume1", MemoryMib: 2048, Cpus: 2, Os: "linux", Left: []string{"the sound card"},
+		Name: cmp.Or(r.Msg.Name, "shop"), Volume: cmp.Or(r.Msg.Volume, "Volume1"), Clock: "utc", Started: r.Msg.Start != nil, MemoryMib: 2048,
+		Cpus: 2, Os: "linux", Left: []string{"the sound card"},
 	}), nil
 }
 

@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ type fakeVMs struct {
 	requests []proto.Message // those that change something; guarded by mu
 	// library receives uploads, if its Folder is set.
 	library media.Store
+	// unfinished is listed instead, if it is not.
+	unfinished []*apipb.UploadInfo
 	// chunkFault is called before a chunk is stored. Its error is returned instead.
 	chunkFault  atomic.Pointer[func(offset int64) error]
 	screenshots atomic.Int64
@@ -53,9 +56,9 @@ func recordAndReply[R any](f *fake, request proto.Message, response *R) (*connec
 	return connect.NewResponse(response), nil
 }
 
-func (f *fake) handleVMServices(m *http.ServeMux) {
-	m.Handle(apipbconnect.NewInventoryServiceHandler(f))
-	m.Handle(apipbconnect.NewUploadServiceHandler(f))
+func (f *fake) handleVMServices(m *http.ServeMux, option connect.HandlerOption) {
+	m.Handle(apipbconnect.NewInventoryServiceHandler(f, option))
+	m.Handle(apipbconnect.NewUploadServiceHandler(f, option))
 }
 
 // fakeTemplate is the name of a template.
@@ -172,7 +175,7 @@ func (f *fake) VmMedium(
 func (f *fake) VmClone(
 	_ context.Context, r *connect.Request[apipb.VmCloneRequest],
 ) (*connect.Response[apipb.VmCloneResponse], error) {
-	return recordAndReply(f, r.Msg, &apipb.VmCloneResponse{Volume: "Volume1"})
+	return recordAndReply(f, r.Msg, &apipb.VmCloneResponse{Volume: cmp.Or(r.Msg.Volume, "Volume1")})
 }
 
 func (f *fake) VmRename(
@@ -251,7 +254,7 @@ func (f *fake) UploadFinish(
 func (f *fake) UploadList(
 	context.Context, *connect.Request[apipb.UploadListRequest],
 ) (*connect.Response[apipb.UploadListResponse], error) {
-	res := &apipb.UploadListResponse{}
+	res := &apipb.UploadListResponse{Uploads: f.vms.unfinished}
 	if f.vms.library.Folder == "" {
 		return connect.NewResponse(res), nil
 	}
@@ -265,5 +268,8 @@ func (f *fake) UploadList(
 func (f *fake) UploadCancel(
 	_ context.Context, r *connect.Request[apipb.UploadCancelRequest],
 ) (*connect.Response[apipb.UploadCancelResponse], error) {
+	if f.vms.library.Folder == "" {
+		return connect.NewResponse(&apipb.UploadCancelResponse{}), nil
+	}
 	return connect.NewResponse(&apipb.UploadCancelResponse{}), f.vms.library.Cancel(r.Msg.Id)
 }

@@ -134,7 +134,10 @@ func (f *fake) BackupRestore(
 		}
 		f.say(ctx, "restores %s@%s, replace %v", p.Machine, p.Point, r.Msg.Replace)
 	}
-	return out.Send(&apipb.BackupUpdate{Done: true, Name: cmp.Or(r.Msg.NewName, p.Machine)})
+	return out.Send(&apipb.BackupUpdate{
+		Done: true, Name: cmp.Or(r.Msg.NewName, p.Machine), Point: &apipb.BackupPointInfo{Machine: p.Machine, Id: p.Point, Target: p.Target},
+		Replaces: r.Msg.Replace, Disk: r.Msg.Disk, Isolated: r.Msg.Disconnected || r.Msg.Network != "",
+	})
 }
 
 func hasAll(t *testing.T, page string, wants ...string) {

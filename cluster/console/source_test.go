@@ -111,3 +111,18 @@ func TestEveryTextIsTranslated(t *testing.T) {
 		}
 	}
 }
+
+// ownTables lists the templates with a table that is not a panel, with the reason.
+var ownTables = map[string]string{
+	"panels.html": "it renders the panels", "machines.html": "its rows are selected and sorted",
+	"machine.html": "short tables within a section", "group.html": "a table that scrolls", "what_if.html": "a table that scrolls",
+	"users.html": "a table above commands that are always shown",
+}
+
+func TestListsArePanels(t *testing.T) {
+	for path, text := range consoleSources(t) {
+		if strings.Contains(text, "<table") && ownTables[filepath.Base(path)] == "" {
+			t.Errorf("%s has a table of its own: use a ui.Panel", path)
+		}
+	}
+}

@@ -140,6 +140,7 @@ type nodeFormatJSON struct {
 
 type cmdClusterSet struct {
 	app         *app
+	name        string
 	ip          string
 	sensitivity string
 }
@@ -157,6 +158,8 @@ until all have switched, the longer timings apply.`,
 		Example: "  clusterctl cluster set --ip 192.168.100.200\n  clusterctl cluster set --sensitivity fast",
 		RunE:    c.app.once(c.run),
 	}
+	cmd.Flags().StringVar(&c.name, "name", "", "new `name` of the cluster, as with cluster rename")
+	complete(cmd, "name", cobra.NoFileCompletions)
 	cmd.Flags().StringVar(&c.ip, "ip", "", "`address`, or none")
 	cmd.Flags().StringVar(&c.sensitivity, "sensitivity", "", "`profile` of timings: fast, normal or wan")
 	complete(cmd, "sensitivity", cobra.FixedCompletions([]string{"fast", "normal", "wan"}, cobra.ShellCompDirectiveNoFileComp))
@@ -165,10 +168,10 @@ until all have switched, the longer timings apply.`,
 }
 
 func (c *cmdClusterSet) run(ctx context.Context, cl *client.Client, _ []string) error {
-	if c.ip == "" && c.sensitivity == "" {
-		return usage("name a setting: --ip or --sensitivity")
+	if c.name == "" && c.ip == "" && c.sensitivity == "" {
+		return usage("name a setting: --ip or --sensitivity, or --name")
 	}
-	req := &apipb.ClusterSetRequest{Sensitivity: c.sensitivity}
+	req := &apipb.ClusterSetRequest{Name: c.name, Sensitivity: c.sensitivity}
 	switch strings.ToLower(c.ip) {
 	case "":
 	case "none":

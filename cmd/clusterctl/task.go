@@ -206,7 +206,7 @@ func (c *cmdTaskCancel) run(ctx context.Context, cl *client.Client, args []strin
 		return err
 	}
 	t := res.Msg
-	what := clean(fmt.Sprintf("Task %d (%s of %s)", t.Id, t.Operation, t.Machine))
+	what := clean(fmt.Sprintf("Task %d (%s of %s)", t.Id, t.Operation, cmp.Or(t.Machine, t.Detail)))
 	switch {
 	case t.State == "done":
 		return &statusError{client.ExitFailed, what + " had finished before it could be cancelled"}

@@ -42,7 +42,7 @@ root access to a node, such as adding nodes, require root on a node.`,
 
 type cmdUserAdd struct {
 	app      *app
-	roles    roleFlags
+	roles    userRoleFlags
 	password passwordFlags
 	out      string
 }
@@ -88,7 +88,7 @@ func (c *cmdUserAdd) run(ctx context.Context, cl *client.Client, args []string) 
 		return c.addAccount(ctx, cl, args[0], grants)
 	}
 	req := &apipb.UserAddRequest{User: args[0], Role: c.roles.role}
-	if len(c.roles.tags) > 0 { // an older node ignores grants, and must not find a role for the whole cluster
+	if len(c.roles.tags)+len(c.roles.more) > 0 { // an older node ignores grants, and must not find a role for the whole cluster
 		req.Role, req.Grants = "", grants
 	}
 	res, err := cl.Cluster.UserAdd(ctx, connect.NewRequest(req))

@@ -12,6 +12,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
+	"quorate/internal/choice"
 )
 
 // roleFlags give one role, for the whole cluster or for some tags.
@@ -47,6 +48,34 @@ func (r *roleFlags) grants() (grants []*apipb.GrantInfo, err error) {
 			return nil, usage("--tag is empty: name a tag, or leave the flag out to give the role for the whole cluster")
 		}
 		grants = append(grants, &apipb.GrantInfo{Role: r.role, Tag: tag})
+	}
+	return grants, nil
+}
+
+// userRoleFlags are roleFlags with further roles, so that one command gives a user all of them.
+type userRoleFlags struct {
+	roleFlags
+	more []string
+}
+
+func (r *userRoleFlags) add(cmd *cobra.Command, help string, roles []string) {
+	r.roleFlags.add(cmd, help, roles)
+	cmd.Flags().StringArrayVar(&r.more, "also", nil, "a further role for the VMs with a tag, as `ROLE:TAG`; repeat the flag for several")
+	complete(cmd, "also", cobra.NoFileCompletions)
+}
+
+func (r *userRoleFlags) grants() ([]*apipb.GrantInfo, error) {
+	grants, err := r.roleFlags.grants()
+	if err != nil {
+		return nil, err
+	}
+	for _, text := range r.more {
+		word, tag, _ := strings.Cut(text, ":")
+		role, err := choice.Of(word, userRoles)
+		if err != nil || strings.TrimSpace(tag) == "" {
+			return nil, usage("--also %q is not a role with a tag: write it as in operator:web, with reader, operator or admin", text)
+		}
+		grants = append(grants, &apipb.GrantInfo{Role: role, Tag: tag})
 	}
 	return grants, nil
 }
@@ -113,7 +142,7 @@ func (a *app) printAccounts(accounts []*apipb.AccountInfo) {
 type cmdUserSet struct {
 	app             *app
 	req             apipb.AccountSetRequest
-	roles           roleFlags
+	roles           userRoleFlags
 	password        passwordFlags
 	disable, enable bool
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/pem"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -111,6 +112,23 @@ func TestRequestsOfUserAndDirectoryCommands(t *testing.T) {
 		}
 		if c.fault == "" && (res.status != 0 || !strings.Contains(asked, c.request)) {
 			t.Errorf("%s = %+v with the request %s, want %s", c.command, res, asked, c.request)
+		}
+	}
+}
+
+func TestFurtherRolesOfAUser(t *testing.T) {
+	flags := userRoleFlags{roleFlags{role: "reader"}, []string{"Operator:web", "admin:a:b"}}
+	grants, err := flags.grants()
+	var got []string
+	for _, g := range grants {
+		got = append(got, g.Role+"/"+g.Tag)
+	}
+	if want := []string{"reader/", "operator/web", "admin/a:b"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("grants = %q, %v; want %q", got, err, want)
+	}
+	for _, text := range []string{"admin", "admin: ", "boss:web"} { // the first two must not give a role for the whole cluster
+		if r := newFake(t).run(t, "user", "set", "anna", "--also", text); r.status != 2 || !strings.Contains(r.err, "operator:web") {
+			t.Errorf("user set --also %q: %+v, want status 2 and an example", text, r)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -58,7 +59,10 @@ func (s *settingFlags) define(a *app, f *pflag.FlagSet, setting vmsetting.Settin
 	case vmsetting.Duration:
 		return valueAt(f.Duration(name, 0, ""))
 	case vmsetting.Tags:
-		return valueAt(f.StringArray(name, nil, ""))
+		tags := f.StringArray(name, nil, "")
+		return func() (any, error) { // an empty one stands for none
+			return slices.DeleteFunc(slices.Clone(*tags), func(tag string) bool { return tag == "" }), nil
+		}
 	case vmsetting.Count:
 		count := f.Int32(name, int32(number), "")
 		return func() (any, error) { return int64(*count), nil }

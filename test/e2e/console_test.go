@@ -80,8 +80,10 @@ func (c webConsole) wizard(from, name string, fill map[string]string, ends strin
 		c.b.Fill(label, value)
 	}
 	shot := "wizard-" + c.b.Run(`document.querySelector("[name=do]").value`)
-	c.b.Shots(shot + "-1")
-	c.b.Press("Next")
+	if c.b.Run(`String(document.querySelector("pre") === null)`) == "true" { // a wizard without questions begins with its plan
+		c.b.Shots(shot + "-1")
+		c.b.Press("Next")
+	}
 	c.b.Press("The same as commands")
 	c.b.Shots(shot + "-2")
 	c.commandsWork(name)

@@ -105,7 +105,7 @@ func (c webConsole) changeStoppedVM() {
 		c.vmForm(step[0]+"&name=shop", step[1], step[2])
 	}
 	c.openPath("/machine?name=shop&tab=settings")
-	for _, text := range []string{"192 MiB", "sales, web", "1m30s", "local time", "3 in 2h", "22-6"} {
+	for _, text := range []string{"192 MiB", "sales, web", "1 min 30 s", "local time", "3 in 2 h", "22-6"} {
 		c.b.Sees(text)
 	}
 	c.vmForm("vm-rename&name=copy", "New name=base", "copy is now named base")

@@ -146,13 +146,15 @@ func readVerification(in ui.Input, r *apipb.BackupScheduleSetRequest, old *apipb
 		r.VerifyEvery = new("never")
 		return flags.With("--verify-every", "never"), nil
 	}
-	r.VerifyEvery, r.VerifyBoot, r.VerifyExpect = &every, &boot, new("")
+	r.VerifyEvery, r.VerifyBoot = &every, &boot
 	flags = flags.With("--verify-every", every).WithSwitch("--verify-boot", boot)
-	if expect := in.Get("verify-expect"); boot && expect != old.GetVerifyExpect() {
-		flags = flags.WithValue("--verify-expect", expect)
-	}
+	expect := ""
 	if boot {
-		*r.VerifyExpect = in.Get("verify-expect")
+		expect = in.Get("verify-expect")
+	}
+	if expect != old.GetVerifyExpect() {
+		r.VerifyExpect = &expect
+		flags = flags.WithValue("--verify-expect", expect)
 	}
 	_, err = schedule.ParseEvery(every)
 	return flags, err

@@ -143,23 +143,20 @@ var setCluster = ui.Wizard{
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
 		c, r := a.Status.Cluster, &apipb.ClusterSetRequest{Sensitivity: in.Get("sensitivity")}
-		var commands ui.Command
 		ip := ""
 		if in.Get("ip") != c.Address {
 			r.Ip, ip = new(in.Get("ip")), cmp.Or(in.Get("ip"), "none")
 		}
-		if ip+r.Sensitivity != "" {
-			commands = ui.Clusterctl("cluster set").With("--ip", ip).With("--sensitivity", r.Sensitivity)
-		}
 		if in.Get("name") != c.Name {
 			r.Name = in.Get("name")
-			commands = commands.Then(ui.Clusterctl("cluster rename", r.Name))
 		}
-		if len(commands) == 0 {
+		if r.Name+ip+r.Sensitivity == "" {
 			return ui.Plan{}, ui.ErrNoChange
 		}
 		return ui.Plan{
-			Title: a.T("Change %s?", c.Name), Command: commands, Run: ui.Calling(ui.Service.ClusterSet, r, ui.SettingsChanged),
+			Title:   a.T("Change %s?", c.Name),
+			Command: ui.Clusterctl("cluster set").With("--ip", ip).With("--sensitivity", r.Sensitivity).With("--name", r.Name),
+			Run:     ui.Calling(ui.Service.ClusterSet, r, ui.SettingsChanged),
 			Facts: []ui.Fact{
 				{Name: a.T("Name"), Text: r.Name}, {Name: a.T("Address"), Text: ip}, {Name: a.T("Sensitivity"), Text: a.Word(r.Sensitivity)},
 			},

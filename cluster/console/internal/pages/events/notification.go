@@ -87,6 +87,10 @@ var notifyByMail = ui.Wizard{
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
 		r := &apipb.NotifyAddRequest{Server: in.Get("server"), From: in.Get("from"), User: in.Get("user"), Secret: in.Secret("password")}
+		// The password is asked for again in the last step.
+		if r.User == "" && r.Secret != "" || r.User != "" && r.Secret == "" && in.Get("step") == "do" {
+			return ui.Plan{}, i18n.Fault("type both the user and the password, or neither")
+		}
 		for address := range strings.FieldsFuncSeq(in.Get("mail"), func(r rune) bool { return r == ',' || r == ';' }) {
 			if address = strings.TrimSpace(address); address != "" {
 				r.Mail = append(r.Mail, address)

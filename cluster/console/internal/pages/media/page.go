@@ -14,17 +14,10 @@ import (
 )
 
 type mediaView struct {
-	ui.List[mediaRow]
-	Notes   []string // places that cannot be read
-	Changes bool     // the user may upload and remove images
+	ui.List[*apipb.MediumInfo]
+	Library ui.Panel
 	Volumes []ui.Option
 	Uploads []*apipb.UploadInfo // unfinished ones
-}
-
-type mediaRow struct {
-	*apipb.MediumInfo
-	// Links lead to the wizards that use or remove the image.
-	Links []ui.Link
 }
 
 func mediaPage(a ui.Request) error {
@@ -32,31 +25,45 @@ func mediaPage(a ui.Request) error {
 	if err != nil {
 		return err
 	}
-	v := &mediaView{Notes: res.Notes, Changes: a.Administers() && !a.Status.Stale, Volumes: ui.VolumesOf(a)}
-	rows := make([]mediaRow, len(res.Media))
-	for i, m := range res.Media {
-		rows[i].MediumInfo = m
+	v := &mediaView{Volumes: ui.VolumesOf(a), Library: ui.Panel{
+		ID: "library", Title: a.T("Images"), Columns: a.Headings("Name", "Kind", "Size", "Volume", "Used by"), Empty: a.T("There are none."),
+		Search: a.T("Name, kind, volume or VM"),
+	}}
+	for _, note := range res.Notes { // places that cannot be read
+		v.Library.Faults = append(v.Library.Faults, a.ReportedText(note))
 	}
-	v.List = ui.Listed(a, rows, func(m mediaRow) []string { return append([]string{m.Name, m.Kind, m.Volume}, m.Machines...) })
-	for i, m := range v.Rows {
-		name, links := ui.Escape(libraryName(res.Media, m.MediumInfo)), &v.Rows[i].Links
-		if IsISO(m.Kind) && a.AdministersSomeVM() && !a.Status.Stale {
-			*links = append(*links, ui.Link{Path: "/wizard?do=machine&iso=" + name, Text: a.T("New VM")})
-		}
-		if IsImportable(m.Kind) && v.Changes {
-			*links = append(*links, ui.Link{Path: "/wizard?do=import&files=" + name, Text: a.T("Import")})
-		}
-		if len(m.Machines) == 0 && v.Changes {
-			*links = append(*links, ui.Link{Path: "/wizard?do=media-remove&path=" + ui.Escape(m.Path), Text: a.T("Delete")})
-		}
+	v.List = ui.Listed(a, res.Media, func(m *apipb.MediumInfo) []string { return append([]string{m.Name, m.Kind, m.Volume}, m.Machines...) })
+	for _, m := range v.Rows {
+		v.Library.Rows = append(v.Library.Rows, mediumRow(a, m, libraryName(res.Media, m)))
 	}
-	if v.Changes {
+	if a.Administers() && !a.Status.Stale {
 		if v.Uploads, err = unfinishedUploads(a); err != nil {
-			v.Notes = append(v.Notes, i18n.ErrorText(a.Lang, err))
+			v.Library.Faults = append(v.Library.Faults, i18n.ErrorText(a.Lang, err))
 		}
 	}
 	a.Health, a.View = ui.Health{Sign: "well", Title: a.T("Media")}, v
 	return nil
+}
+
+// mediumRow takes the name by which forms offer the image.
+func mediumRow(a ui.Request, m *apipb.MediumInfo, name string) ui.PanelRow {
+	users := ui.TextCell(a.SomeOf(m.Machines))
+	if len(m.Machines) == 1 {
+		users = a.NameCell(m.Machines[0])
+	}
+	row := ui.PanelRow{
+		ID: m.Path, Cells: []ui.PanelCell{ui.TextCell(m.Name), ui.TextCell(m.Kind), ui.SizeCell(m.Size), ui.TextCell(m.Volume), users},
+	}
+	if IsISO(m.Kind) {
+		row.Buttons = append(row.Buttons, a.Opener("machine", a.T("New VM"), "iso", name))
+	}
+	if IsImportable(m.Kind) {
+		row.Buttons = append(row.Buttons, a.Opener("import", a.T("Import"), "files", name))
+	}
+	if len(m.Machines) == 0 {
+		row.Buttons = append(row.Buttons, a.Opener("media-remove", a.T("Delete"), "path", m.Path))
+	}
+	return row
 }
 
 func unfinishedUploads(a ui.Request) ([]*apipb.UploadInfo, error) {

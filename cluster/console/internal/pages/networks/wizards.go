@@ -132,7 +132,7 @@ func prepareVirtualNetwork(a ui.Request, in ui.Input) (ui.Plan, error) {
 		}
 		r.Nodes[n.Name] = strings.TrimSpace(bridge)
 	}
-	if in.Get("bridge")+in.Get("nodes") == "" {
+	if in.Get("bridge") == "" {
 		return ui.Plan{}, i18n.Fault("name the bridge of the network")
 	}
 	for _, node := range slices.Sorted(maps.Keys(r.Nodes)) {

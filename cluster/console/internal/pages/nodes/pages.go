@@ -3,6 +3,7 @@ package nodes
 import (
 	"cmp"
 	"fmt"
+	"strconv"
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
@@ -18,9 +19,6 @@ type nodeRow struct {
 	Machines int
 	Used     uint64 // MiB
 }
-
-// Percent returns the share of the node's memory that is assigned to VMs.
-func (n *nodeRow) Percent() uint64 { return min(100, 100*n.Used/max(1, n.MemoryMib)) }
 
 func nodes(a ui.Request) error {
 	rows := make([]*nodeRow, len(a.Status.Nodes))
@@ -40,8 +38,29 @@ func nodes(a ui.Request) error {
 		a.Health.Sign = "risk"
 	}
 	a.Offer("drain", "node", "validate")
-	a.View = ui.Listed(a, rows, func(n *nodeRow) []string { return []string{n.Name, n.State, a.Word(n.State), n.Address, n.Site} })
+	p := ui.Panel{
+		ID: "nodes", Title: a.T("Nodes"), Columns: a.Headings("Node", "State", "VMs", "Memory", "Version"), Empty: a.T("There are none."),
+		Search: a.T("Name, state or address"),
+	}
+	ui.ShowPaged(a, p, rows, func(n *nodeRow) []string { return []string{n.Name, n.State, a.Word(n.State), n.Address, n.Site} },
+		func(n *nodeRow) ui.PanelRow { return n.panelRow(a) })
 	return nil
+}
+
+func (n *nodeRow) panelRow(a ui.Request) ui.PanelRow {
+	row := ui.PanelRow{ID: n.Name, Cells: []ui.PanelCell{
+		{Text: n.Name, Link: "/node?name=" + ui.Escape(n.Name), Detail: n.Address},
+		a.StateCell(n.State, n.Reason),
+		{Text: strconv.Itoa(n.Machines), Link: "/machines?node=" + ui.Escape(n.Name)},
+		ui.UsageCell(int64(n.Used)<<20, int64(n.MemoryMib)<<20),
+		ui.TextCell(n.Version),
+	}}
+	if n.Drain != nil {
+		row.Buttons = []ui.Opener{a.Opener("resume", a.T("Resume"), "node", n.Name)}
+	} else if n.State == "up" {
+		row.Buttons = []ui.Opener{a.Opener("drain", a.T("Drain"), "node", n.Name)}
+	}
+	return row
 }
 
 type nodeView struct {

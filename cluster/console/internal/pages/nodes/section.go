@@ -18,7 +18,7 @@ var templates embed.FS
 // Section lists what the package adds to the console.
 var Section = ui.Section{
 	Views: map[string]ui.View{
-		"/nodes":   {File: "nodes.html", Build: nodes},
+		"/nodes":   {Build: nodes},
 		"/node":    {File: "node.html", Build: node},
 		"/fencing": {Build: fencingPage},
 	},

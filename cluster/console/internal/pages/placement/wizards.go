@@ -152,7 +152,7 @@ var setBalance = ui.Wizard{
 			Title: a.T("Change the settings?"), Command: line.With("--rules", "none"), Run: ui.Calling(ui.Service.BalanceSet, r, ui.SettingsChanged),
 		}
 		if *r.Rules != "" {
-			p.Command = ui.Command{"echo"}.WithArguments(*r.Rules).And(ui.Command{"|"}).And(line.With("--rules", "-"))
+			p.Command = ui.Command{"printf", "%s"}.WithArguments(*r.Rules).And(ui.Command{"|"}).And(line.With("--rules", "-"))
 		}
 		return p, nil
 	},

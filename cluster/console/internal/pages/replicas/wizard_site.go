@@ -60,7 +60,7 @@ var failOverSite = ui.Wizard{
 		if kind == "forced" {
 			p.Warning = a.T("What they wrote after their restore points will be lost. Make sure that they do not run at the other site.")
 		}
-		p.Command = ui.Clusterctl("replica failover", order...).When(kind == "forced", "--force").WithFlag("--no-wait")
+		p.Command = ui.Clusterctl("replica failover", order...).When(kind == "forced", "--force", "--no-wait")
 		return p, ui.TypedName(in, a.Status.Cluster.Name)
 	},
 }
@@ -73,7 +73,7 @@ func startingInOrder(order []string, kind, network string) ui.Work {
 			tell(i18n.Say("%s starts.", name))
 			var stream *connect.ServerStreamForClient[apipb.ReplicaUpdate]
 			var err error
-			if how := (&apipb.EarlyStart{NoWait: true}); kind == "planned" || kind == "forced" {
+			if how := (&apipb.EarlyStart{NoWait: kind != "planned"}); kind == "planned" || kind == "forced" {
 				r := &apipb.ReplicaFailoverRequest{Machine: name, Force: kind == "forced", Start: how}
 				stream, err = api.ReplicaFailover(ctx, connect.NewRequest(r))
 			} else {

@@ -12,28 +12,37 @@ import (
 	"quorate/cluster/console/internal/ui"
 )
 
-type groupsView struct {
-	ui.List[*apipb.GroupInfo]
-	Groups []groupRow
-}
-
 // groups renders the list of groups that are not VMs.
 func groups(a ui.Request) error {
-	v := &groupsView{List: ui.Listed(a, slices.DeleteFunc(slices.Clone(a.Status.Groups), ui.IsMachine), a.WordsOf)}
-	for _, g := range v.Rows {
-		row := groupRow{GroupInfo: g}
-		switch {
-		case g.State == "offline" && g.Type != cluster.TypeCluster:
-			row.Acts = []ui.Button{ui.GroupButton(g, "group-start", a.T("Start"))}
-		case g.State == "online" && g.MigratingTo == "" && g.Type != cluster.TypeCluster && len(a.Status.Nodes) > 1:
-			row.Acts = []ui.Button{ui.GroupButton(g, "give", a.T("Move"))}
-		}
-		v.Groups = append(v.Groups, row)
-	}
-	a.Health = a.Worst(a.T("%d services", v.All), "group")
+	all := slices.DeleteFunc(slices.Clone(a.Status.Groups), ui.IsMachine)
+	a.Health = a.Worst(a.T("%d services", len(all)), "group")
 	a.Offer("group")
-	a.View = v
+	p := ui.Panel{
+		ID: "services", Title: a.T("Services"), Columns: a.Headings("Service", "State", "Current owner", "Resources"),
+		Empty: a.T("There are none."), Search: a.T("Name, node, state or resource"),
+	}
+	ui.ShowPaged(a, p, all, a.WordsOf, func(g *apipb.GroupInfo) ui.PanelRow { return groupRow(a, g) })
 	return nil
+}
+
+func groupRow(a ui.Request, g *apipb.GroupInfo) ui.PanelRow {
+	var resources []string
+	for _, r := range g.Resources {
+		resources = append(resources, r.Name)
+	}
+	state := a.StateCell(g.State, g.Detail)
+	if g.State == "online" {
+		state.Reason = ""
+	}
+	row := ui.PanelRow{ID: g.Name, Cells: []ui.PanelCell{a.NameCell(g.Name), state, a.NameCell(g.Owner), ui.TextCell(a.SomeOf(resources))}}
+	switch {
+	case !a.Changes() || g.Type == cluster.TypeCluster:
+	case g.State == "offline":
+		row.Acts = []ui.Button{ui.GroupButton(g, "group-start", a.T("Start"))}
+	case g.State == "online" && g.MigratingTo == "" && len(a.Status.Nodes) > 1:
+		row.Acts = []ui.Button{ui.GroupButton(g, "give", a.T("Move"))}
+	}
+	return row
 }
 
 type groupView struct {
@@ -149,10 +158,4 @@ func groupPolicyPanel(a ui.Request, g *apipb.GroupInfo) *ui.Panel {
 			{Name: a.T("Placement rules"), Value: ui.TextCell(a.SomeOf(policy.Rules))},
 		},
 	}
-}
-
-// groupRow is a VM or service in a list, with its most common actions.
-type groupRow struct {
-	*apipb.GroupInfo
-	Acts []ui.Button
 }

@@ -18,7 +18,7 @@ var templates embed.FS
 // Section lists what the package adds to the console.
 var Section = ui.Section{
 	Views: map[string]ui.View{
-		"/groups": {File: "groups.html", Build: groups},
+		"/groups": {Build: groups},
 		"/group":  {File: "group.html", Build: group},
 	},
 	Wizards: map[string]ui.Wizard{

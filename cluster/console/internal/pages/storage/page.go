@@ -42,30 +42,13 @@ func Rows(a ui.Request) (out []Row) {
 	return out
 }
 
-type diskRow struct {
-	*apipb.DiskInfo
-	Use, Owner string // the volume or group that uses the disk, and its owner node
-}
-
 type storageView struct {
 	Volumes []Row
-	Disks   []diskRow
+	Disks   ui.Panel
 }
 
 func storage(a ui.Request) error {
-	v := &storageView{Volumes: Rows(a)}
-	for _, d := range a.Status.Disks {
-		row := diskRow{DiskInfo: d, Use: d.Group, Owner: ui.GroupNamed(a.Status, d.Group).GetOwner()}
-		if d.Role == "witness" {
-			row.Owner = a.Status.Quorum.GetWitness().GetHost()
-		}
-		for _, volume := range a.Status.Volumes {
-			if volume.Disk == d.Name {
-				row.Use, row.Owner = volume.Name, volume.Coordinator
-			}
-		}
-		v.Disks = append(v.Disks, row)
-	}
+	v := &storageView{Volumes: Rows(a), Disks: disksPanel(a)}
 	well := a.T("All volumes are healthy.")
 	if len(v.Volumes) == 0 {
 		well = a.T("There is no shared volume yet.")
@@ -74,4 +57,26 @@ func storage(a ui.Request) error {
 	a.Offer("volume", "volume-directory", "quorum")
 	a.View = v
 	return nil
+}
+
+func disksPanel(a ui.Request) ui.Panel {
+	p := ui.Panel{
+		ID: "disks", Title: a.T("Disks"), Columns: a.Headings("Disk", "Role", "Size", "State", "Current owner"), Empty: a.T("There are none."),
+		Links: []ui.Link{{Path: "/san", Text: a.T("LUNs of the SAN")}},
+	}
+	for _, d := range a.Status.Disks {
+		usedBy, owner := d.Group, ui.GroupNamed(a.Status, d.Group).GetOwner()
+		if d.Role == "witness" {
+			owner = a.Status.Quorum.GetWitness().GetHost()
+		}
+		for _, volume := range a.Status.Volumes {
+			if volume.Disk == d.Name {
+				usedBy, owner = volume.Name, volume.Coordinator
+			}
+		}
+		p.Rows = append(p.Rows, ui.PanelRow{ID: d.Id, Cells: []ui.PanelCell{
+			{Text: d.Name, Detail: d.Id}, {Text: a.Word(d.Role), Detail: usedBy}, ui.SizeCell(d.Size), a.StateCell(d.State, ""), a.NameCell(owner),
+		}})
+	}
+	return p
 }

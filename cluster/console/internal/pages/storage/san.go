@@ -88,7 +88,10 @@ func sanSecretFields(in ui.Input) (out []ui.Field) {
 func prepareSANLogin(a ui.Request, in ui.Input) (ui.Plan, error) {
 	r, node := &apipb.SanLoginRequest{Portal: in.Get("portal"), Target: in.Get("target")}, a.Server.NodeClient(a.User)
 	p := ui.Plan{Title: a.T("Log %s in to %s?", a.Node, r.Portal)}
-	if in.Get("user")+in.Get("peer-user") != "" {
+	if in.Get("user") == "" && in.Get("peer-user") != "" {
+		return p, i18n.Fault("mutual CHAP needs the CHAP user of this node too")
+	}
+	if in.Get("user") != "" {
 		r.Chap = &apipb.Chap{
 			User: in.Get("user"), Password: in.Secret("password"), PeerUser: in.Get("peer-user"), PeerPassword: in.Secret("peer-password"),
 		}

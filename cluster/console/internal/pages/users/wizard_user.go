@@ -39,33 +39,29 @@ func roleFields(a ui.Request, grants []*apipb.GrantInfo) []ui.Field {
 	}
 }
 
-// chosenRoles returns the grants of roleFields, and the flags that give each role. A tag that is listed twice gets the higher role.
-func chosenRoles(in ui.Input) (grants []*apipb.GrantInfo, flags []ui.Command, err error) {
+// chosenRoles returns the grants of roleFields, and the flags that give them. A tag that is listed twice gets the higher role.
+func chosenRoles(in ui.Input) (grants []*apipb.GrantInfo, flags ui.Command, err error) {
 	if role := in.Get("role"); role != "none" && role != "" {
-		grants, flags = append(grants, &apipb.GrantInfo{Role: role}), append(flags, ui.Command{}.With("--role", role))
+		grants = append(grants, &apipb.GrantInfo{Role: role})
 	}
 	for _, role := range []string{"reader", "operator", "admin"} {
-		tags := in.Lines(role + "_tags")
-		for _, tag := range tags {
+		for _, tag := range in.Lines(role + "_tags") {
 			grants = append(grants, &apipb.GrantInfo{Role: role, Tag: tag})
-		}
-		if len(tags) > 0 {
-			flags = append(flags, ui.Command{}.With("--role", role).WithEach("--tag", tags))
 		}
 	}
 	if len(grants) == 0 {
 		return nil, nil, i18n.Fault("the user would have no role: choose one, or enter a tag")
 	}
-	return grants, flags, nil
-}
-
-// roleCommands returns the commands that give the roles. The first has the given verb and flag.
-func roleCommands(verb, flag, name string, roleFlags []ui.Command) ui.Command {
-	lines := ui.Clusterctl(verb, name).And(roleFlags[0]).WithFlag(flag)
-	for _, more := range roleFlags[1:] {
-		lines = lines.Then(ui.Clusterctl("user set", name).And(more))
+	first := grants[0]
+	flags = flags.With("--role", first.Role).With("--tag", first.Tag)
+	for _, g := range grants[1:] {
+		if g.Role == first.Role && first.Tag != "" {
+			flags = flags.With("--tag", g.Tag)
+		} else {
+			flags = flags.With("--also", g.Role+":"+g.Tag)
+		}
 	}
-	return lines
+	return grants, flags, nil
 }
 
 var newPasswordFields = []ui.Field{
@@ -146,7 +142,7 @@ var addUser = ui.Wizard{
 		return ui.Plan{
 			Title:   a.T("Add the user %s?", request.Name),
 			Facts:   []ui.Fact{{Name: a.T("Roles"), Text: strings.Join(roleTexts(a.Page, grants), ", ")}},
-			Command: roleCommands("user add", "--ask-password", request.Name, flags),
+			Command: ui.Clusterctl("user add", request.Name).And(flags).WithFlag("--ask-password"),
 			Run:     callingAccounts(a, ui.AccountService.AccountAdd, request, i18n.Say("The user %s was added.", request.Name)),
 		}, nil
 	},
@@ -172,7 +168,7 @@ var setUserRoles = ui.Wizard{
 		}
 		return ui.Plan{
 			Title: a.T("The roles of %s", name), Facts: []ui.Fact{{Name: a.T("Roles"), Text: strings.Join(roleTexts(a.Page, grants), ", ")}},
-			Command: roleCommands("user set", "--only", name, flags),
+			Command: ui.Clusterctl("user set", name).And(flags).WithFlag("--only"),
 			Run: callingAccounts(a, ui.AccountService.AccountSet, &apipb.AccountSetRequest{Name: name, Grants: grants, OnlyTheseGrants: true},
 				i18n.Say("The user %s was changed.", name)),
 		}, nil

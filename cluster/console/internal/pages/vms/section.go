@@ -10,6 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
@@ -128,8 +129,9 @@ func discardSavedState(ctx context.Context, api ui.Service, on, _ string) error 
 	return err
 }
 
+// shutDown sets the timeout for nodes of earlier versions, which know only that.
 func shutDown(ctx context.Context, api ui.Service, on, _ string) error {
-	_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: on, NeverCut: true}))
+	_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: on, NeverCut: true, TimeoutMs: cluster.NeverCut.Milliseconds()}))
 	return err
 }
 

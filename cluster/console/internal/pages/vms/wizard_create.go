@@ -174,6 +174,9 @@ func cloudInitOf(in ui.Input, nics int) (*apipb.CloudInit, ui.Command, error) {
 	flags := ui.Command{}.With("--hostname", c.Hostname).With("--address", c.Address).With("--gateway", c.Gateway).
 		WithList("--dns", c.DNS, "").
 		When(len(c.Keys) > 0, "--ssh-key", "KEYS-FILE").WithFile("--cloud-init", in.Ticked("with-user-data"))
+	if len(c.Keys) > 0 {
+		c.Keys = append(c.Keys, '\n') // as in a file
+	}
 	if in.Ticked("with-user-data") {
 		c.UserData = []byte(strings.ReplaceAll(in.Secret("user-data"), "\r\n", "\n"))
 	}

@@ -29,6 +29,9 @@ func (f vmForm) adding(edit func(a ui.Request, m *vmDetails) (vmEdit, error)) ui
 		if err != nil {
 			return ui.Plan{}, err
 		}
+		if in["file"] != nil && (in.Get("size") == "") == (in.Get("file") == "") {
+			return ui.Plan{}, i18n.Fault("type either a size or an existing file")
+		}
 		flags, facts, err := readSettings(a.Page, e.settings, in, nil)
 		return ui.Plan{Facts: facts, Command: e.command.And(flags), Run: e.run}, err
 	}

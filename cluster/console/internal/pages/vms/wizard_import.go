@@ -62,7 +62,8 @@ var importMachine = ui.Wizard{
 		if len(m.Needs) > 0 {
 			return ui.Plan{}, errors.New(strings.Join(m.Needs, "; "))
 		}
-		line := ui.Clusterctl("vm import", r.Files...).With("--name", m.Name).And(flags).And(earlyFlags)
+		r.Name = m.Name // the name that the user confirms
+		line := ui.Clusterctl("vm import", r.Files...).With("--name", r.Name).And(flags).And(earlyFlags)
 		if early == nil {
 			line = line.Then(protectCommands(&apipb.VmAddRequest{Name: m.Name, Volume: m.Volume, Place: vmstart.Place(in)}, false))
 		}

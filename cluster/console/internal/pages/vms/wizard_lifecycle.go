@@ -76,10 +76,11 @@ var cloneVM = vmForm{
 			Command: ui.Clusterctl("vm clone", m.Name, r.NewName).With("--volume", r.Volume).With("--from-checkpoint", r.Checkpoint).And(seedFlags),
 		}
 		err = cmp.Or(checkNewVMName(a.Status, r.NewName), err,
-			completeCreation(&p, a, in, r.NewName, r.Volume, func(ctx context.Context, api ui.Service) (string, error) {
-				res, err := ui.Message(api.VmClone(ctx, connect.NewRequest(r)))
-				return res.GetVolume(), err
-			}))
+			completeCreation(&p, a, in, r.NewName, cmp.Or(r.Volume, volumeOf(a.Status, m)),
+				func(ctx context.Context, api ui.Service) (string, error) {
+					res, err := ui.Message(api.VmClone(ctx, connect.NewRequest(r)))
+					return res.GetVolume(), err
+				}))
 		return p, err
 	},
 }.wizard()
@@ -154,3 +155,13 @@ var sendVMKeys = vmForm{
 		}, nil
 	},
 }.wizard()
+
+// volumeOf returns the volume that has the directory of a VM or template, or "".
+func volumeOf(s *apipb.StatusResponse, m *vmDetails) string {
+	for _, v := range s.Volumes {
+		if v.Path != "" && strings.HasPrefix(m.Folder, v.Path+"/") {
+			return v.Name
+		}
+	}
+	return ""
+}

@@ -105,7 +105,10 @@ var setVMFailover = vmForm{
 		numberSetting(ui.Field{
 			Name: "failovers", Label: "Failover limit", Hint: "Empty: no limit.", Value: numberOrEmpty(int64(p.GetMaxFailovers())),
 		}, "unlimited", intoNumber(&r.MaxFailovers)),
-		durationSetting(ui.Field{Name: "failover-period", Label: "Period of the limit", Value: ui.DurationOrEmpty(p.GetFailoverPeriodMs())},
+		durationSetting(ui.Field{
+			Name: "failover-period", Label: "Period of the limit", Value: ui.DurationOrEmpty(p.GetFailoverPeriodMs()),
+			Must: p.GetFailoverPeriodMs() > 0,
+		},
 			into(&r.FailoverPeriodMs)),
 		namesSetting(ui.Field{Name: "after", Label: "Starts after", Hint: "VMs that must run first, separated by commas."},
 			p.GetAfter(), "none", func(all []string) { r.After = &apipb.GroupNames{Names: all} }),

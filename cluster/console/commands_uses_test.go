@@ -1,0 +1,97 @@
+package console
+
+import (
+	"slices"
+	"strings"
+)
+
+// moreForms has a use of each form that no table of expected requests has, and uses that make further fields count. Each is the
+// query of the wizard's URL after "do=", and what the user must fill in.
+var moreForms = [][2]string{
+	{"restore&name=vWS08-DC01&point=p3&target=nas", ""},
+	{"restore&name=vWS08-WEB01&point=p1&target=nas", "start=yes"},
+	{"quorum", ""},
+	{"quorum", "mode=node-and-share-majority&share=/mnt/witness"},
+	{"validate", ""},
+	{"media-remove&path=/ClusterStorage/Volume1/Media/shop.ova", ""},
+	{"upload-discard&id=u1&volume=Volume1", ""},
+	{"drain&node=WS08R2-S1", ""},
+	{"resume&node=s4", ""},
+	{"node", "line=s7"},
+	{"volume", "confirm=Cluster Disk 3"},
+	{"volume", ""},
+	{"vm-disk-add&name=vWS08-WEB01", "file=data.raw"},
+	{"notify-mail", "mail=a@example.com&server=mx"},
+	{"quota", "tag=web team&memory=8GiB"},
+	{"rule", "name=web&groups=vWS08-DC01&groups=Files"},
+	{"replicate&replica=vWS08-SQL01", ""},
+	{"resource&name=Files&type=address", "setting-ip=192.168.100.61"},
+	{"resource&name=Files&type=disk", "setting-mount=/srv/shop"},
+	{"resource&name=Files&type=share", "setting-path=/srv/shop&setting-clients=*"},
+	{"user-add", "name=boris&role=reader"},
+	{"user-roles&name=web-team", "role=reader"},
+	{"user-password&name=rita", ""},
+	{"user-disable&name=web-team", ""},
+	{"user-enable&name=rita", ""},
+	{"user-remove&name=rita", ""},
+	{"user-second-factor&name=rita", ""},
+	{"sign-in-policy", ""},
+	{"directory-check", ""},
+
+	{"machine", "name=shop&network=Clients&address=192.0.2.10/24"},
+	{"machine", "name=shop&start=&protect="},
+	{"import", "files=shop.ova"},
+	{"import", "files=shop.ova&start=yes&bandwidth=10MiB/s"},
+	{"protect", "name=" + fakeTemplate},
+	{"delete&name=vWS08-WEB01", "name=vWS08-WEB01&confirm=vWS08-WEB01"},
+	{"move&name=vWS08-DC01", "name=vWS08-DC01"},
+	{"checkpoint&name=vWS08-DC01", ""},
+	{"vm-clone&name=it's+off", "new-name=shop&address=192.0.2.10/24"},
+	{"vm-template&name=" + fakeTemplate, ""},
+	{"vm-remove&name=vWS08-WEB01", ""},
+	{"vm-remove&name=saved", ""},
+	{"vm-start&name=it's+off", ""},
+	{"vm-start-anyway&name=vWS08-WEB01&on=:best", ""},
+	{"vm-migrate&name=vWS08-DC01", ""},
+	{"vm-keys&name=vWS08-DC01", ""},
+	{"vm-revert&name=vWS08-SQL01", ""},
+	{"vm-checkpoints-delete&name=vWS08-SQL01", "checkpoint=before the patch"},
+	{"vms-start&vm=vWS08-WEB01&vm=saved", ""},
+	{"vms-stop&vm=vWS08-DC01&vm=vWS08-SQL01", ""},
+	{"vms-migrate&vm=vWS08-DC01&vm=vWS08-WEB01", ""},
+	{"vms-backup&vm=vWS08-DC01&vm=vWS08-WEB01", ""},
+	{"vms-tag&vm=vWS08-DC01&vm=Бухгалтерия-1С", "remove=finance"},
+}
+
+// usesOf returns all uses of a wizard in the tables of the tests.
+func usesOf(wizard string) []formCase {
+	all := slices.Concat(protectionForms, placementForms, clusterForms, storageForms, serviceForms)
+	for _, c := range vmFormCases {
+		all = append(all, formCase{link: c.wizard + "&name=vWS08-WEB01", typed: c.answers, command: c.command})
+	}
+	for _, c := range moreForms {
+		all = append(all, formCase{link: c[0], typed: c[1]})
+	}
+	return slices.DeleteFunc(all, func(c formCase) bool { return !strings.HasPrefix(c.link+"&", wizard+"&") })
+}
+
+const samplePassword = "a long password"
+
+// samples has values for the fields that need a special one, or for which the forms leave the check to the cluster.
+var samples = map[string][]string{
+	"password": {samplePassword}, "again": {samplePassword}, "peer-password": {samplePassword}, "token": {"HUSH"}, "key": {"AGE-HUSH-KEY-1"},
+	"url": {"https://example.com/a?b&c"}, "user-data": {"#cloud-config\npackages: [vim]\n"},
+	"ssh-keys": {"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8g anna"},
+	"hostname": {"web"}, "address": {"192.0.2.11/24"}, "gateway": {"192.0.2.1"}, "dns": {"192.0.2.2, 192.0.2.3"},
+	"zone": {"Europe/Berlin"}, "window": {"22:00-05:00"}, "daily": {"08:30"}, "hours": {"1-5"}, "failback": {"22-6"},
+	"nodes": {"s5=br1"}, "trunk": {"10-12"}, "mac": {"52:54:00:00:00:01"}, "keys": {"ctrl-alt-f1 a"}, "converge": {"wait, pause"},
+	"kinds": {"node-down, backup-*"}, "path": {"/mnt/a b"}, "share": {"/mnt/a b"},
+}
+
+// samplesOf returns texts to type into a field. The first that the form accepts is used.
+func samplesOf(field string) []string {
+	if samples[field] != nil {
+		return samples[field]
+	}
+	return []string{"it's two", "other", "3", "3 GiB", "50 GiB", "36h", "50%", "2 MiB/s"}
+}
