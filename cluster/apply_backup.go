@@ -10,6 +10,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/mutant"
 )
 
@@ -180,7 +181,7 @@ func (d *Database) endBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, outcom
 	d.s.EndedBackups = append(d.s.EndedBackups, j)
 	d.s.EndedBackups = d.s.EndedBackups[max(len(d.s.EndedBackups)-maxEndedBackups, 0):]
 	if outcome == pb.BackupOutcome_BACKUP_OUTCOME_FAILED || outcome == pb.BackupOutcome_BACKUP_OUTCOME_MISSED {
-		setFailed(g, j.Target, reason.String())
+		d.setFailed(g, j.Target, reason)
 	}
 }
 
@@ -297,7 +298,7 @@ func (d *Database) backupEnd(c *pb.Command, k *pb.BackupEnd) *pb.Result {
 	}
 	if k.Point != nil && d.s.BackupTargets[a.Target] != nil {
 		setLatest(g, a.Target, k.Point)
-		delete(g.Backups.Failed, a.Target)
+		forgetFailure(g, a.Target)
 		if k.Point.Full {
 			forgetDamage(g, a.Target)
 		}
@@ -387,16 +388,28 @@ func (d *Database) backupRead(c *pb.Command, k *pb.BackupRead) *pb.Result {
 	g.Backups.Damaged = append(g.Backups.Damaged, k.Target)
 	if g.Backups.Latest[k.Target].GetId() == k.Point {
 		delete(g.Backups.Latest, k.Target)
-		setFailed(g, k.Target, "its latest restore point is damaged")
+		d.setFailed(g, k.Target, catalog.LatestPointDamaged.With())
 	}
 	return ok()
 }
 
-func setFailed(g *pb.Group, target, reason string) {
+func (d *Database) setFailed(g *pb.Group, target string, reason message.Text) {
+	forgetFailure(g, target)
 	if g.Backups.Failed == nil {
 		g.Backups.Failed = map[string]string{}
 	}
-	g.Backups.Failed[target] = reason
+	g.Backups.Failed[target] = reason.String()
+	if coded := d.coded(reason); coded != nil {
+		if g.Backups.CodedFailed == nil {
+			g.Backups.CodedFailed = map[string]*messagepb.Message{}
+		}
+		g.Backups.CodedFailed[target] = coded
+	}
+}
+
+func forgetFailure(g *pb.Group, target string) {
+	delete(g.Backups.Failed, target)
+	delete(g.Backups.CodedFailed, target)
 }
 
 func forgetDamage(g *pb.Group, target string) {

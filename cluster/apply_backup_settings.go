@@ -84,7 +84,7 @@ func (d *Database) backupTargetRemove(c *pb.Command, k *pb.BackupTargetRemove) *
 	for _, g := range d.withBackups() {
 		d.cancelBackups(c, g, catalog.TargetWasRemoved.With(), func(j *pb.BackupJob) bool { return j.Target == k.Name })
 		delete(g.Backups.Latest, k.Name)
-		delete(g.Backups.Failed, k.Name)
+		forgetFailure(g, k.Name)
 		delete(g.Backups.Checks, k.Name)
 		forgetDamage(g, k.Name)
 	}

@@ -79,7 +79,7 @@ func (d *Database) failRequest(c *pb.Command, g *pb.Group, why message.Text) {
 	if r == nil {
 		return
 	}
-	cp.Request, cp.Failed, cp.FailedWhy = nil, r.Id, why.String()
+	cp.Request, cp.Failed, cp.FailedWhy, cp.CodedFailedWhy = nil, r.Id, why.String(), d.coded(why)
 	d.failTask(g, opCheckpoint, why)
 	d.failTask(g, opRevert, why)
 	text := catalog.CheckpointNotMade.With(r.Name, g.Name)

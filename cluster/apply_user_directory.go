@@ -180,7 +180,7 @@ func (d *Database) accountRecheck(c *pb.Command, k *pb.AccountRecheck) *pb.Resul
 		if grantsInclude(AccountGrants(d.s, a), before) {
 			reason = catalog.NewRoleNeedsSecondFactor.With()
 		}
-		d.event(c, a.Name, catalog.UserSignedOut.With(a.Name, cmp.Or(message.Plain(k.Reason), reason)))
+		d.event(c, a.Name, catalog.UserSignedOut.With(a.Name, cmp.Or(k.CodedReason.Text(k.Reason), reason)))
 	}
 	return ok()
 }

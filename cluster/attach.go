@@ -10,7 +10,9 @@ const AttachFormat = 16
 
 // InterruptsAttachment names the operation that waits until a VM's attached disks are gone, or returns an empty string. The holder
 // of the claim watches it.
-func InterruptsAttachment(s *pb.State, name string) string { return CodedInterruptsAttachment(s, name).String() }
+func InterruptsAttachment(s *pb.State, name string) string {
+	return CodedInterruptsAttachment(s, name).String()
+}
 
 // CodedInterruptsAttachment is InterruptsAttachment for texts with codes.
 func CodedInterruptsAttachment(s *pb.State, name string) message.Text {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 )
 
 const dayMs = 24 * 60 * 60 * 1000
@@ -68,7 +69,7 @@ func TestReportSaysWhatIsMissing(t *testing.T) {
 	d, now := withVerification(t), time.UnixMilli(10*dayMs+3_600_000)
 	old := &pb.BackupPoint{Id: "p1", AtMs: 2 * dayMs}
 	setLatest(d.s.Groups["sql"], "nas", old)
-	setFailed(d.s.Groups["sql"], "nas", "the target\nis full")
+	NewDatabase().setFailed(d.s.Groups["sql"], "nas", message.Plain("the target\nis full"))
 	d.recordCheck(old, "it has not booted")
 	r := ReportOnBackups(d.s, now, nil)
 	for _, want := range []string{

@@ -150,7 +150,7 @@ func (d *Database) backupReport(c *pb.Command, k *pb.BackupReport) *pb.Result {
 	}
 	for i, e := range d.s.Events {
 		if e.Details != "" { // readers may hold the event
-			d.s.Events[i] = &pb.Event{Id: e.Id, AtMs: e.AtMs, Level: e.Level, Kind: e.Kind, Subject: e.Subject, Text: e.Text}
+			d.s.Events[i] = &pb.Event{Id: e.Id, AtMs: e.AtMs, Level: e.Level, Kind: e.Kind, Subject: e.Subject, Text: e.Text, CodedText: e.CodedText}
 		}
 	}
 	d.eventAt(c, level, d.s.Cluster.Name, catalog.BackupReport.With(k.CodedSummary.Text(k.Summary)))

@@ -40,10 +40,17 @@ func claimByID(s *pb.State, id uint64) *pb.Task {
 
 // ClaimStatus reports whether a claim is granted. If its holder must stop, over says why.
 func ClaimStatus(s *pb.State, id uint64) (granted bool, over string) {
+	granted, codedOver := CodedClaimStatus(s, id)
+	return granted, codedOver.String()
+}
+
+// CodedClaimStatus is ClaimStatus for texts with codes.
+func CodedClaimStatus(s *pb.State, id uint64) (granted bool, over message.Text) {
 	if t := claimByID(s, id); t != nil && t.CancelledBy == "" {
-		return !t.Waiting, ""
+		return !t.Waiting, message.Text{}
 	}
-	return false, refuseLostClaim(s, id).Message
+	res := refuseLostClaim(s, id)
+	return false, res.CodedMessage.Text(res.Message)
 }
 
 func refuseLostClaim(s *pb.State, id uint64) *pb.Result {
@@ -72,7 +79,8 @@ func (d *Database) taskBegin(c *pb.Command, k *pb.TaskBegin) *pb.Result {
 	}
 	d.s.NextTask++
 	d.s.Claims = append(d.s.Claims, &pb.Task{
-		Id: d.s.NextTask, Operation: k.Operation, Machine: k.Machine, NewName: k.NewName, Detail: k.Detail, By: c.AskedBy, BegunMs: c.AtMs,
+		Id: d.s.NextTask, Operation: k.Operation, Machine: k.Machine, NewName: k.NewName, Detail: k.Detail, CodedDetail: k.CodedDetail,
+		By: c.AskedBy, BegunMs: c.AtMs,
 		Node: k.Node, NodeEpoch: k.NodeEpoch, Ref: k.Token, Waiting: op.kind != byHandlerAside,
 	})
 	return &pb.Result{Number: d.s.NextTask}
@@ -125,9 +133,9 @@ func (d *Database) taskEnd(c *pb.Command, k *pb.TaskEnd) *pb.Result {
 		d.endClaim(c, t, taskDone, message.Text{})
 	case k.Cancelled || t.CancelledBy != "":
 		t.CancelledBy = cmp.Or(t.CancelledBy, t.By)
-		d.endClaim(c, t, taskCancelled, message.Plain(k.Reason))
+		d.endClaim(c, t, taskCancelled, k.CodedReason.Text(k.Reason))
 	default:
-		d.endClaim(c, t, taskFailed, message.Plain(k.Reason))
+		d.endClaim(c, t, taskFailed, k.CodedReason.Text(k.Reason))
 	}
 	return ok()
 }

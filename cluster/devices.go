@@ -2,9 +2,10 @@ package cluster
 
 import (
 	"slices"
-	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -28,16 +29,21 @@ func needsDevices(g *pb.Group) bool {
 // DevicesLacking describes the networks and hardware that a VM needs and a node lacks, or returns an empty
 // string. A device that the node has not reported on is considered present.
 func DevicesLacking(s *pb.State, g *pb.Group, n *pb.Node) string {
-	var lacks []string
-	if why := NetworkLacks(s, g, n); why != "" {
+	return CodedDevicesLacking(s, g, n).String()
+}
+
+// CodedDevicesLacking is DevicesLacking for texts with codes.
+func CodedDevicesLacking(s *pb.State, g *pb.Group, n *pb.Node) message.Text {
+	var lacks []message.Text
+	if why := CodedNetworkLacks(s, g, n); !why.IsZero() {
 		lacks = append(lacks, why)
 	}
 	if has := n.GetFacts().GetHardware(); has != nil {
 		for _, needed := range g.Cards.GetHardware() {
 			if why := installHints[needed]; why != "" && !slices.Contains(has.Emulated, needed) {
-				lacks = append(lacks, n.GetName()+" "+why)
+				lacks = append(lacks, catalog.NodeLacking.With(n.GetName(), why))
 			}
 		}
 	}
-	return strings.Join(lacks, "; ")
+	return message.Join(lacks, "; ")
 }

@@ -263,7 +263,7 @@ func (p *planner) unfit(g *pb.Group, node uint64, how string) message.Text {
 		}
 	}
 	if how != LeaveOff {
-		return message.Plain(DevicesLacking(p.s, g, n))
+		return CodedDevicesLacking(p.s, g, n)
 	}
 	return message.Text{}
 }

@@ -61,7 +61,7 @@ func PlanStart(s *pb.State, name string, wish StartWish, now time.Time) (StartPl
 		resize(sized, wish.Size)
 	}
 	if wish.Node != 0 {
-		if why := cmp.Or(CodedBarred(s, sized, wish.Node), message.Plain(DevicesLacking(s, sized, s.Nodes[wish.Node]))); !why.IsZero() {
+		if why := cmp.Or(CodedBarred(s, sized, wish.Node), CodedDevicesLacking(s, sized, s.Nodes[wish.Node])); !why.IsZero() {
 			return stay, errCannotStartOn(s, g, wish.Node, why)
 		}
 	}

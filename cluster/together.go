@@ -148,7 +148,7 @@ func (p placing) cannotFollow(g *pb.Group, node uint64) message.Text {
 	if !runsIdle(p.s, g) {
 		return message.Text{}
 	}
-	return message.Plain(cmp.Or(cannotRun(g, p.s.Nodes[node], FormatOf(p.s)), DevicesLacking(p.s, g, p.s.Nodes[node])))
+	return cmp.Or(message.Plain(cannotRun(g, p.s.Nodes[node], FormatOf(p.s))), CodedDevicesLacking(p.s, g, p.s.Nodes[node]))
 }
 
 // addFollowers reserves capacity on a node for the groups that would follow a group there.

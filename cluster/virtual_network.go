@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/quantity"
-	"quorate/internal/shell"
 	"quorate/resources"
 )
 
@@ -216,42 +214,47 @@ func BridgeFor(s *pb.State, node uint64, have *pb.Bridges, network string) strin
 // NetworkAt describes the problem with a network on a node with these bridges, or returns an empty string.
 // The result there is false if VMs cannot be connected to the network.
 func NetworkAt(s *pb.State, n *pb.Node, have *pb.Bridges, network string) (there bool, why string) {
+	there, codedWhy := CodedNetworkAt(s, n, have, network)
+	return there, codedWhy.String()
+}
+
+// CodedNetworkAt is NetworkAt for texts with codes.
+func CodedNetworkAt(s *pb.State, n *pb.Node, have *pb.Bridges, network string) (there bool, why message.Text) {
 	bridge := BridgeFor(s, n.GetId(), have, network)
 	i := slices.IndexFunc(have.GetBridges(), func(b *pb.Bridge) bool { return b.Name == bridge })
 	v := s.VirtualNetworks[network]
 	switch {
 	case i < 0 && v != nil:
-		return false, fmt.Sprintf("the virtual network %s uses the bridge %s, which %s does not have: create it there, "+
-			"or set another with `clusterctl vnet set %q --bridge %s=BRIDGE`", network, bridge, n.GetName(), network, shell.Quote(n.GetName()))
+		return false, catalog.VirtualNetworkLacksBridge.With(network, bridge, n.GetName())
 	case i < 0 && have.GetNetworks()[network] != "":
-		return false, fmt.Sprintf("%s has no bridge %s, which its clusterd.yaml names for the network %q: create it, or name another",
-			n.GetName(), bridge, network)
+		return false, catalog.ConfiguredBridgeMissing.With(n.GetName(), bridge, network)
 	case i < 0:
-		return false, fmt.Sprintf("%s has no bridge %s, and there is no virtual network of that name: "+
-			"create the bridge, or add the network with `clusterctl vnet add`", n.GetName(), network)
+		return false, catalog.NoBridgeOrNetwork.With(n.GetName(), network)
 	case have.Bridges[i].NoVlanFiltering && (v.GetVlan() != 0 || len(v.GetTrunk()) > 0):
-		return false, fmt.Sprintf("the virtual network %s has VLANs, but the bridge %s of %s does not separate VLANs: "+
-			"enable that there with `ip link set %s type bridge vlan_filtering 1`, and in its network configuration",
-			network, bridge, n.GetName(), bridge)
+		return false, catalog.BridgeWithoutVlans.With(network, bridge, n.GetName())
 	case !have.Bridges[i].Up:
-		return true, fmt.Sprintf("the bridge %s of %s, for the network %s, is down: bring it up there with `ip link set %s up`",
-			bridge, n.GetName(), network, bridge)
+		return true, catalog.BridgeDown.With(bridge, n.GetName(), network)
 	}
-	return true, ""
+	return true, message.Text{}
 }
 
 // NetworkLacks describes the problem with the networks of a VM on a node, or an empty string.
 // It is also empty if the node has not reported its bridges.
 func NetworkLacks(s *pb.State, g *pb.Group, n *pb.Node) string {
+	return CodedNetworkLacks(s, g, n).String()
+}
+
+// CodedNetworkLacks is NetworkLacks for texts with codes.
+func CodedNetworkLacks(s *pb.State, g *pb.Group, n *pb.Node) message.Text {
 	have := n.GetFacts().GetBridges()
 	if have == nil {
-		return ""
+		return message.Text{}
 	}
-	var lacks []string
+	var lacks []message.Text
 	for _, network := range g.Cards.GetNetworks() {
-		if _, why := NetworkAt(s, n, have, network); why != "" {
+		if _, why := CodedNetworkAt(s, n, have, network); !why.IsZero() {
 			lacks = append(lacks, why)
 		}
 	}
-	return strings.Join(lacks, "; ")
+	return message.Join(lacks, "; ")
 }

@@ -1,10 +1,8 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
@@ -317,32 +315,42 @@ func noMachinesActive(s *pb.State, l Local, volume string) bool {
 // NotSavedFor returns a VM that could not be saved for the maintenance of a volume, and why,
 // or an empty string.
 func NotSavedFor(s *pb.State, v *pb.Volume) string {
+	return CodedNotSavedFor(s, v).String()
+}
+
+// CodedNotSavedFor is NotSavedFor for texts with codes.
+func CodedNotSavedFor(s *pb.State, v *pb.Volume) message.Text {
 	for _, name := range v.Held {
 		if g := s.Groups[name]; g.GetDesire() == pb.Desire_DESIRE_STARTED && g.Saving == nil && g.NotSaved != "" {
-			return name + " was not saved, and keeps running: " + g.NotSaved
+			return catalog.NotSavedKeepsRunning.With(name, g.CodedNotSaved.Text(g.NotSaved))
 		}
 	}
-	return ""
+	return message.Text{}
 }
 
 // ClosingWaits returns what the closing of a volume waits for, or an empty string.
 func ClosingWaits(s *pb.State, v *pb.Volume) string {
-	var parts []string
+	return CodedClosingWaits(s, v).String()
+}
+
+// CodedClosingWaits is ClosingWaits for texts with codes.
+func CodedClosingWaits(s *pb.State, v *pb.Volume) message.Text {
+	var parts []message.Text
 	if on := machinesOn(s, v.Name, func(g *pb.Group) bool { return !isStopped(g) }); len(on) > 0 {
-		parts = append(parts, "these VMs are not off yet: "+strings.Join(on, ", "))
+		parts = append(parts, catalog.VMsNotOffYet.With(message.ListOf(on, ", ")))
 	}
-	if why := NotSavedFor(s, v); why != "" {
+	if why := CodedNotSavedFor(s, v); !why.IsZero() {
 		parts = append(parts, why)
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 		n := s.Nodes[id]
 		switch {
 		case n.State == pb.NodeState_NODE_STATE_DOWN && !fencedWhereReached(s, n):
-			parts = append(parts, n.Name+" is not fenced yet")
+			parts = append(parts, catalog.NotFencedYet.With(n.Name))
 		case n.State == pb.NodeState_NODE_STATE_UP && !closedOn(v, n):
 			parts = append(parts,
-				fmt.Sprintf("%s has not closed it%s", n.Name, withReason(v.Status[id].GetCodedReason().Text(v.Status[id].GetReason()))))
+				catalog.HasNotClosedIt.With(n.Name, withReason(v.Status[id].GetCodedReason().Text(v.Status[id].GetReason()))))
 		}
 	}
-	return strings.Join(parts, "; ")
+	return message.Join(parts, "; ")
 }

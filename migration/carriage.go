@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // MaxStreams limits the streams for a VM's memory; more have no advantage.
@@ -20,13 +23,16 @@ type Carriage struct {
 }
 
 // String describes the transfer settings for messages.
-func (c Carriage) String() string {
-	text := "one stream"
+func (c Carriage) String() string { return c.CodedText().String() }
+
+// CodedText is String with its code.
+func (c Carriage) CodedText() message.Text {
+	text := catalog.OneStream.With()
 	if c.Streams > 1 {
-		text = fmt.Sprintf("%d streams", c.Streams)
+		text = catalog.Streams.With(c.Streams)
 	}
 	if c.Compress {
-		text += ", compressed"
+		return catalog.Compressed.With(text)
 	}
 	return text
 }

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // Remedy is an action that helps a migration converge.
@@ -118,13 +121,16 @@ func (r *remedies) due(now time.Time, rounds int64, o SourceOptions) bool {
 // If MaxPause is too short for that, the allowed pause stays as it is until other remedies have shrunk the
 // remaining memory.
 func (r *remedies) next(limit, needed time.Duration, o SourceOptions) []SourceEffect {
-	note := func(text string) Note { return Note{"memory changes faster than it is copied: " + text} }
+	note := func(text message.Text) Note {
+		textText := catalog.MemoryChangesFaster.With(text)
+		return Note{Text: textText.String(), CodedText: textText}
+	}
 	for i, remedy := range r.list {
 		switch remedy {
 		case RemedyWait:
 			if i >= r.waitsFrom {
 				r.waitsFrom = i + 1
-				return []SourceEffect{note("waiting")}
+				return []SourceEffect{note(catalog.RemedyWaiting.With())}
 			}
 		case RemedyPause:
 			if limit < o.MaxPause && needed <= o.MaxPause {
@@ -133,7 +139,7 @@ func (r *remedies) next(limit, needed time.Duration, o SourceOptions) []SourceEf
 					enough = o.MaxPause
 				}
 				limit = min(max(2*limit, enough), o.MaxPause)
-				return []SourceEffect{SetPauseLimit{PauseLimit: limit}, note(fmt.Sprintf("allowing a pause of %v", limit))}
+				return []SourceEffect{SetPauseLimit{PauseLimit: limit}, note(catalog.RemedyPause.With(limit))}
 			}
 		case RemedyBandwidth:
 			if r.rate > 0 && (o.MaxBandwidth == 0 || o.MaxBandwidth > r.rate) {
@@ -147,16 +153,16 @@ func (r *remedies) next(limit, needed time.Duration, o SourceOptions) []SourceEf
 			if r.throttleSteps < len(throttles) {
 				step := throttles[r.throttleSteps]
 				r.throttleSteps++
-				return []SourceEffect{SetThrottle{Percent: step}, note(fmt.Sprintf("throttling the VM's CPUs by up to %d %%", step))}
+				return []SourceEffect{SetThrottle{Percent: step}, note(catalog.RemedyThrottle.With(step))}
 			}
 		}
 	}
 	return nil
 }
 
-func bandwidthText(rate int64) string {
+func bandwidthText(rate int64) message.Text {
 	if rate == 0 {
-		return "removing the bandwidth limit"
+		return catalog.RemedyNoBandwidthLimit.With()
 	}
-	return fmt.Sprintf("raising the bandwidth limit to %d MiB/s", rate>>20)
+	return catalog.RemedyMoreBandwidth.With(rate >> 20)
 }

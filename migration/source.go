@@ -139,7 +139,8 @@ func (s *Source) preparing(now time.Time, in SourceInput) []SourceEffect {
 	}
 	if waiting, ok := in.(TargetWaiting); ok {
 		s.prepareLimit = s.o.PrepareTimeout + networkTimeout
-		return []SourceEffect{Note{"waiting for the target's network: " + waiting.Reason}}
+		text := catalog.WaitingForTargetNetwork.With(waiting.Reason)
+		return []SourceEffect{Note{Text: text.String(), CodedText: text}}
 	}
 	why := s.abortReason(in)
 	if why.IsZero() && now.Sub(s.since) > s.prepareLimit {

@@ -140,7 +140,11 @@ type (
 	// SetThrottle means: let QEMU take this share of its CPU time from the VM, in percent.
 	SetThrottle struct{ Percent int }
 	// Note is a message for the operator.
-	Note struct{ Text string }
+	Note struct {
+		Text string
+		// CodedText is Text with its code.
+		CodedText message.Text
+	}
 	// ContinueTransfer means: tell QEMU to send the last part.
 	ContinueTransfer struct{}
 	// CloseRelay means: break the stream permanently. QEMU then aborts.

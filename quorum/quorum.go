@@ -14,6 +14,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // Mode is the quorum mode.
@@ -75,26 +78,29 @@ type Choice struct {
 	Mode    Mode
 	Witness string // a candidate's ID, or empty
 	Why     string
+	// CodedWhy is Why with its code.
+	CodedWhy message.Text
 }
 
 // Choose chooses the mode for a number of nodes: Node and Disk Majority with the smallest suitable
 // LUN if the number is even, otherwise Node Majority.
 func Choose(nodes int, candidates []Candidate) Choice {
 	if nodes%2 == 1 {
-		return Choice{Mode: NodeMajority, Why: fmt.Sprintf("%d nodes have an odd number of votes, so no witness is needed", nodes)}
+		whyText := catalog.NoWitnessNeeded.With(nodes)
+		return Choice{Mode: NodeMajority, Why: whyText.String(), CodedWhy: whyText}
 	}
 	best, rejected := PickWitness(nodes, candidates)
 	if best == nil {
-		why := fmt.Sprintf("%d nodes need a witness, but no LUN is suitable", nodes)
+		why := catalog.NoWitnessLUN.With(nodes)
 		if rejected != nil {
-			why += ": " + rejected.Error()
+			why = message.Concat(why, catalog.ColonReason.With(message.OfError(rejected)))
 		}
-		return Choice{Mode: NodeMajority, Why: why}
+		return Choice{Mode: NodeMajority, Why: why.String(), CodedWhy: why}
 	}
+	whyText := catalog.WitnessChosen.With(nodes, best.Name)
 	return Choice{
 		Mode: NodeAndDiskMajority, Witness: best.ID,
-		Why: fmt.Sprintf("%d nodes have an even number of votes, so a witness is needed; %s is the smallest suitable LUN that all nodes see",
-			nodes, best.Name),
+		Why: whyText.String(), CodedWhy: whyText,
 	}
 }
 

@@ -123,7 +123,6 @@ func TestDocumentsNameEventsThatExist(t *testing.T) {
 	for _, code := range catalog.Codes() {
 		inCode[catalog.Lookup(code).Kind] = true
 	}
-	exists := func(kind string) bool { return inCode[kind] || slices.Contains(notify.Kinds, kind) } // STAGE2
 	found := 0
 	for _, page := range documents(t) {
 		b, err := os.ReadFile(page)
@@ -136,7 +135,7 @@ func TestDocumentsNameEventsThatExist(t *testing.T) {
 		}
 		for _, text := range named {
 			for _, m := range word.FindAllStringSubmatch(text, -1) {
-				if found++; !exists(m[1]) {
+				if found++; !inCode[m[1]] {
 					t.Errorf("%s names the event %s, and there is no such kind", page, m[1])
 				}
 			}

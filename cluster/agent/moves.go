@@ -524,7 +524,7 @@ func (v *moves) result(id uint64, r migrator.Result) {
 		reason := r.CodedReason.Or(r.Reason)
 		up.Done, up.Reason, up.CodedReason, up.Bytes, up.Rounds, up.Phase = true, reason.String(), messagepb.Of(reason), r.Bytes, r.Rounds,
 			migration.PhaseOver.String()
-		up.Carriage = r.Carriage.String()
+		up.Carriage, up.CodedCarriage = messagepb.Split(r.Carriage.CodedText())
 		up.TotalMs, up.PauseUs, up.QemuPauseMs = r.Total.Milliseconds(), r.Pause.Microseconds(), r.QEMUPause.Milliseconds()
 		switch r.Outcome {
 		case migration.Moved, migration.MovedUnseen:

@@ -116,7 +116,9 @@ func (v *moves) plan(ctx context.Context, act cluster.MoveMachine, mc Machine) (
 		zap.Stringer("carriage", c), zap.String("why", why))
 	v.change(act.Migration, func(up *apipb.MigrationUpdate) {
 		note := message.Join(skipped, "; ")
-		up.Network, up.Carriage, up.Note, up.CodedNote = way.Network, c.String(), note.String(), messagepb.Of(note)
+		up.Network = way.Network
+		up.Carriage, up.CodedCarriage = messagepb.Split(c.CodedText())
+		up.Note, up.CodedNote = messagepb.Split(note)
 	})
 	for _, text := range skipped {
 		v.a.Note(act.Group, catalog.MigrationPath.With(text))
@@ -127,8 +129,8 @@ func (v *moves) plan(ctx context.Context, act cluster.MoveMachine, mc Machine) (
 		Offer:   &migrationpb.Offer{Vm: act.Group, Folder: folder, Epoch: act.Epoch, Source: p.from, Settings: bytes.Clone(text)},
 		Machine: mc.(migrator.QEMU), Dial: dial, Carriage: c, Options: limits,
 		Progress: func(p migration.Progress) { v.progress(act.Migration, p) },
-		Note: func(text string) {
-			v.change(act.Migration, func(up *apipb.MigrationUpdate) { up.Note, up.CodedNote = text, nil })
+		CodedNote: func(text message.Text) {
+			v.change(act.Migration, func(up *apipb.MigrationUpdate) { up.Note, up.CodedNote = messagepb.Split(text) })
 		},
 		Log: v.a.Log.Named("migration"),
 	}

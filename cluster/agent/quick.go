@@ -7,6 +7,8 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/migration"
 )
 
@@ -39,8 +41,10 @@ func (a *Agent) NewQuick(group string, save, from, to uint64) *quick {
 
 // Look returns the status of the migration.
 func (q *quick) Look() *apipb.MigrationUpdate {
+	carriage := catalog.NounSavedState.With()
 	up := &apipb.MigrationUpdate{
-		Id: q.Move, Vm: q.group, AtMs: q.began.UnixMilli(), TotalMs: q.a.since(q.began).Milliseconds(), Carriage: "saved state", Bytes: q.bytes,
+		Id: q.Move, Vm: q.group, AtMs: q.began.UnixMilli(), TotalMs: q.a.since(q.began).Milliseconds(), Carriage: carriage.String(),
+		CodedCarriage: messagepb.Of(carriage), Bytes: q.bytes,
 	}
 	q.a.DB.View(func(s *pb.State) {
 		up.From, up.To = cluster.NodeName(s, q.from), cluster.NodeName(s, q.to)

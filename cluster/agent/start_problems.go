@@ -2,10 +2,10 @@ package agent
 
 import (
 	"context"
-	"fmt"
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/migration"
 	"quorate/resources/vm"
@@ -14,6 +14,12 @@ import (
 // StartProblems lists what a node lacks to start a VM: from the saved state that the parameter by describes,
 // or from the VM's disks if by is nil. Free memory is not checked, because the VM may still be running.
 func (a *Agent) StartProblems(ctx context.Context, p vm.Place, by *pb.SavedBy, node uint64) (problems []string, err error) {
+	codedProblems, err := a.CodedStartProblems(ctx, p, by, node)
+	return message.Strings(codedProblems), err
+}
+
+// CodedStartProblems is StartProblems for texts with codes.
+func (a *Agent) CodedStartProblems(ctx context.Context, p vm.Place, by *pb.SavedBy, node uint64) (problems []message.Text, err error) {
 	needs := migration.Needs{Name: p.Name, CPUModel: p.CPUModel, MachineType: p.MachineType, Networks: NetworksOf(p.Settings)}
 	if needs.CPUModel == vm.ClusterCPU {
 		needs.CPUModel = ""
@@ -24,12 +30,12 @@ func (a *Agent) StartProblems(ctx context.Context, p vm.Place, by *pb.SavedBy, n
 	}
 	for _, path := range p.Files() {
 		if there.Files[path] < 0 {
-			problems = append(problems, fmt.Sprintf("it needs %s, which does not exist on %s", path, there.Name))
+			problems = append(problems, catalog.NeedsMissingFile.With(path, there.Name))
 		}
 	}
 	from := factsOf(there)
 	if by != nil {
 		from = factsOfSave(by)
 	}
-	return append(problems, message.Strings(faults(migration.Check(needs, from, factsOf(there))))...), nil
+	return append(problems, faults(migration.Check(needs, from, factsOf(there)))...), nil
 }

@@ -23,10 +23,11 @@ func TestBridgeWithSTPIsAWarning(t *testing.T) {
 			t.Fatalf("ip %s: %v: %s", args, err, out)
 		}
 	}
-	if why, err := stpWarning("s2", "br0"); why != "" || err != nil {
+	if why, err := stpWarning("s2", "br0"); !why.IsZero() || err != nil {
 		t.Errorf("stpWarning without STP = %q, %v; want none", why, err)
 	}
-	if why, err := stpWarning("s2", "br1"); !strings.Contains(why, "30s") || !strings.Contains(why, "br1 type bridge stp_state 0") {
+	if why, err := stpWarning("s2", "br1"); !strings.Contains(why.String(), "30s") ||
+		!strings.Contains(why.String(), "br1 type bridge stp_state 0") {
 		t.Errorf("stpWarning = %q, %v; want the delay and the remedy", why, err)
 	}
 }

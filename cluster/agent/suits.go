@@ -97,15 +97,15 @@ func (a *Agent) MigrationFacts(ctx context.Context, r *apipb.MigrationFactsReque
 	}
 	f.NetworkNotes = map[string]string{}
 	for _, n := range r.Networks {
-		there, why, err := a.NetworkAt(n)
+		there, why, err := a.CodedNetworkAt(n)
 		if err != nil {
 			return nil, err
 		}
 		if there {
 			f.Networks = append(f.Networks, n)
 		}
-		if why != "" {
-			f.NetworkNotes[n] = why
+		if !why.IsZero() {
+			f.NetworkNotes[n] = why.String()
 		}
 	}
 	f.Files = map[string]int64{}

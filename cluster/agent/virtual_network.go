@@ -2,8 +2,6 @@ package agent
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 
 	"go.uber.org/zap"
 
@@ -11,6 +9,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/netbridge"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
@@ -19,43 +18,47 @@ import (
 // NetworkAt calls cluster.NetworkAt with this node's current bridges. If the network has no other problem, why
 // reports a bridge with STP.
 func (a *Agent) NetworkAt(network string) (there bool, why string, err error) {
+	there, codedWhy, err := a.CodedNetworkAt(network)
+	return there, codedWhy.String(), err
+}
+
+// CodedNetworkAt is NetworkAt for texts with codes.
+func (a *Agent) CodedNetworkAt(network string) (there bool, why message.Text, err error) {
 	have, err := a.Server.Opt.Bridges()
 	if err != nil {
-		return false, "", err
+		return false, message.Text{}, err
 	}
 	var bridge string
 	a.DB.View(func(s *pb.State) {
-		there, why = cluster.NetworkAt(s, s.Nodes[a.ID.NodeID], have, network)
+		there, why = cluster.CodedNetworkAt(s, s.Nodes[a.ID.NodeID], have, network)
 		bridge = cluster.BridgeFor(s, a.ID.NodeID, have, network)
 	})
-	if there && why == "" {
+	if there && why.IsZero() {
 		why, err = stpWarning(a.ID.NodeName, bridge)
 	}
 	return there, why, err
 }
 
 // stpWarning describes the effect of STP on one of this node's bridges, or returns "" if it has none.
-func stpWarning(node, bridge string) (string, error) {
+func stpWarning(node, bridge string) (message.Text, error) {
 	tree, err := netbridge.ReadSpanningTree()
 	if err != nil || tree.Delays[bridge] == 0 {
-		return "", err
+		return message.Text{}, err
 	}
-	return fmt.Sprintf("the bridge %s of %s uses STP, which delays each migration to that node by about %v, and leaves a VM that starts "+
-		"there without a network for as long: unless the bridge has redundant uplinks, run `ip link set %s type bridge stp_state 0` there, "+
-		"and disable STP in its network configuration", bridge, node, tree.Delays[bridge], bridge), nil
+	return catalog.BridgeUsesStp.With(bridge, node, tree.Delays[bridge]), nil
 }
 
 // bridge returns this node's bridge for a VM network.
 func (a *Agent) bridge(network string) (bridge string, err error) {
-	there, why, err := a.NetworkAt(network)
+	there, why, err := a.CodedNetworkAt(network)
 	if err != nil {
 		return "", err
 	}
 	if !there {
-		return "", errors.New(why)
+		return "", why.Err()
 	}
-	if why != "" {
-		a.Log.Warn("the network of a VM has a problem", zap.String("why", why))
+	if !why.IsZero() {
+		a.Log.Warn("the network of a VM has a problem", zap.String("why", why.String()))
 	}
 	a.DB.View(func(s *pb.State) {
 		bridge = cluster.BridgeFor(s, a.ID.NodeID, &pb.Bridges{Networks: a.Server.Opt.Networks}, network)

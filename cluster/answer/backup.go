@@ -62,10 +62,12 @@ func BackupStandings(s *pb.State, now time.Time) (out []*apipb.BackupStanding) {
 			if p := g.Backups.GetLatest()[target]; p.GetAtMs() > one.AtMs {
 				one.Point, one.Target, one.AtMs = p.Id, target, p.AtMs
 			}
-			one.Failed = cmp.Or(one.Failed, g.Backups.GetFailed()[target])
+			if one.Failed == "" {
+				one.Failed, one.CodedFailed = g.Backups.GetFailed()[target], g.Backups.GetCodedFailed()[target]
+			}
 		}
 		if cluster.IsStandbyCopy(s, name) {
-			one.RunsAt, one.Failed = s.Replicas[name].Peer, ""
+			one.RunsAt, one.Failed, one.CodedFailed = s.Replicas[name].Peer, "", nil
 		}
 		out = append(out, one)
 	}
@@ -98,11 +100,11 @@ func backupProblems(all []*apipb.BackupStanding, add problemAdder) {
 	}
 	if len(late) > 0 {
 		names := machinesOf(late)
-		add(onlyOne(names), catalog.BackupOverdue.With(someVMs(names, named), reason(message.Plain(late[0].Failed))))
+		add(onlyOne(names), catalog.BackupOverdue.With(someVMs(names, named), reason(late[0].CodedFailed.Text(late[0].Failed))))
 	}
 	if len(failed) > 0 {
 		names := machinesOf(failed)
-		add(onlyOne(names), catalog.LastBackupFailed.With(someVMs(names, named), reason(message.Plain(failed[0].Failed))))
+		add(onlyOne(names), catalog.LastBackupFailed.With(someVMs(names, named), reason(failed[0].CodedFailed.Text(failed[0].Failed))))
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/quantity"
 )
 
@@ -25,9 +27,11 @@ func VirtualNetworkInfo(s *pb.State, v *pb.VirtualNetwork) *apipb.VirtualNetwork
 	for _, n := range cluster.SortedNodes(s) {
 		have := n.GetFacts().GetBridges()
 		at := &apipb.VirtualNetworkNode{Node: n.Name, Bridge: cluster.BridgeFor(s, n.Id, have, v.Name), Own: v.Nodes[n.Id] != ""}
-		if at.Lacks = "the node has not reported its bridges"; have != nil {
-			_, at.Lacks = cluster.NetworkAt(s, n, have, v.Name)
+		lacks := catalog.BridgesUnreported.With()
+		if have != nil {
+			_, lacks = cluster.CodedNetworkAt(s, n, have, v.Name)
 		}
+		at.Lacks, at.CodedLacks = messagepb.Split(lacks)
 		out.Nodes = append(out.Nodes, at)
 	}
 	return out

@@ -17,6 +17,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/names"
 	"quorate/cluster/trust"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -54,7 +55,7 @@ func proposeForAccount(ctx context.Context, m *member.Member, name string, c *pb
 	var info *apipb.AccountInfo
 	m.DB.View(func(s *pb.State) { info = accountInfo(s, cluster.AccountNamed(s, name)) })
 	if info == nil {
-		return nil, rpcerr.NotFoundf("the user %s was removed meanwhile", name)
+		return nil, rpcerr.NotFound(catalog.UserRemovedMeanwhile.Err(name))
 	}
 	return connect.NewResponse(info), nil
 }
@@ -95,7 +96,7 @@ func (a accountService) hashNewPassword(ctx context.Context, user, password stri
 		return "", err
 	}
 	if err := credential.CheckNewPassword(user, password, clusterNameOf(m)); err != nil {
-		return "", rpcerr.Invalidf("%w", err)
+		return "", rpcerr.Invalid(err)
 	}
 	hash, err := a.h.SignIn.HashPassword(ctx, password)
 	return hash, signInError(err)
@@ -150,8 +151,7 @@ func (a accountService) AccountSet(
 		RemoveSecondFactor: r.Msg.RemoveSecondFactor, Disabled: r.Msg.Disabled, Unlock: r.Msg.Unlock,
 	}
 	if (r.Msg.Password != nil || set.RemoveSecondFactor || set.Unlock) && ownAccountNamed(ctx, m, set.Name) != nil {
-		return nil, rpcerr.Refusedf("changing your own password or second factor needs the current one: use your account page, " +
-			"`clusterctl user password` or `clusterctl user second-factor`")
+		return nil, rpcerr.Refused(catalog.OwnCredentialsNeedCurrent.Err())
 	}
 	if set.Grants, err = readGrants(r.Msg.Grants); err != nil {
 		return nil, err
@@ -174,7 +174,7 @@ func (a accountService) AccountRemove(
 	}
 	remove := &pb.AccountRemove{Name: names.Clean(r.Msg.Name), ByRoot: isRoot(ctx)}
 	if own := ownAccountNamed(ctx, m, remove.Name); own.GetDirectory() != "" && own.SecondFactor { // the user could sign in again
-		return nil, rpcerr.Refusedf("removing %s would remove your own second factor: ask another administrator", own.Name)
+		return nil, rpcerr.Refused(catalog.RemovalOfOwnAccount.Err(own.Name))
 	}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_AccountRemove{AccountRemove: remove}}); err != nil {
 		return nil, err
@@ -197,7 +197,7 @@ func (a accountService) Login(ctx context.Context, r *connect.Request[apipb.Logi
 		return nil, err
 	}
 	if _, err := trust.RequestedKeyHash(r.Msg.SigningRequest); err != nil { // before a one-time code is used up
-		return nil, rpcerr.Invalidf("the signing request: %w", err)
+		return nil, rpcerr.Invalid(catalog.SigningRequestInvalid.Err(err))
 	}
 	user, err := a.h.SignIn.SignIn(ctx, signin.Attempt{
 		Origin: signin.Origin{Address: r.Peer().Addr}, Name: r.Msg.User, Password: r.Msg.Password, Code: r.Msg.Code,
@@ -213,7 +213,7 @@ func (a accountService) Login(ctx context.Context, r *connect.Request[apipb.Logi
 		return connect.NewResponse(&apipb.LoginResponse{NewKey: credential.NewKey()}), nil
 	case user.NeedsEnrolment || user.Provisional:
 		return nil, connect.NewError(connect.CodePermissionDenied,
-			errors.New("your role needs a second factor: sign in to the web console while the cluster has quorum, and set one up"))
+			catalog.RoleNeedsSecondFactor.Err())
 	}
 	cert, err := m.AddCertificate(ctx, r.Msg.SigningRequest,
 		&pb.Administrator{User: user.User, Role: pb.UserRole_USER_ROLE_NONE, AccountStamp: user.Stamp})

@@ -22,6 +22,7 @@ import (
 	"quorate/cluster/internal/signin/oidc"
 	"quorate/cluster/member"
 	"quorate/cluster/names"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources"
 )
@@ -52,7 +53,7 @@ func directoryInfo(d *pb.UserDirectory) *apipb.DirectoryInfo {
 func directoryNamed(m *member.Member, name string) (d *pb.UserDirectory, err error) {
 	m.DB.View(func(s *pb.State) { d = proto.CloneOf(cluster.UserDirectoryNamed(s, names.Clean(name))) })
 	if d == nil {
-		return nil, rpcerr.NotFoundf("there is no directory %q: see `clusterctl directory list`", name)
+		return nil, rpcerr.NotFound(catalog.NoSuchDirectory.Err(name))
 	}
 	return d, nil
 }
@@ -83,7 +84,7 @@ func withLDAP(ctx context.Context, d *pb.UserDirectory, use func(*ldap.Conn) err
 	if errors.Is(err, ldap.ErrNoUser) {
 		return connect.NewError(connect.CodeNotFound, err)
 	} else if err != nil {
-		return rpcerr.Refusedf("directory %s: %w", d.Name, err)
+		return rpcerr.Refused(catalog.DirectoryWithCause.Err(d.Name, err))
 	}
 	return nil
 }
@@ -115,21 +116,23 @@ func (a accountService) DirectorySet(
 	}
 	d := &pb.UserDirectory{Name: names.Clean(r.Msg.Directory.GetName())}
 	if r.Msg.Add {
-		m.DB.View(func(s *pb.State) { err = cluster.CheckNewLabel(s, "directory", d.Name, maps.Keys(s.UserDirectories)) })
+		m.DB.View(func(s *pb.State) {
+			err = cluster.CodedCheckNewLabel(s, catalog.NounDirectory.With(), d.Name, maps.Keys(s.UserDirectories))
+		})
 		if err != nil {
-			return nil, rpcerr.Invalidf("%w", err)
+			return nil, rpcerr.Invalid(err)
 		}
 	} else if d, err = directoryNamed(m, d.Name); err != nil {
 		return nil, err
 	}
 	formerClient := d.Oidc.GetClientId()
 	if err := signin.ChangeSettings(d, r.Msg); err != nil {
-		return nil, rpcerr.Invalidf("%w", err)
+		return nil, rpcerr.Invalid(err)
 	}
 	if d.Ldap != nil {
 		err = withLDAP(ctx, d, (*ldap.Conn).Discover)
 	} else if err = oidc.CompleteIssuer(ctx, d); err != nil {
-		err = rpcerr.Refusedf("%w", err)
+		err = rpcerr.Refused(err)
 	}
 	if err != nil {
 		return nil, err
@@ -195,7 +198,7 @@ func (a accountService) DirectoryGrant(
 	}
 	typed := strings.TrimSpace(r.Msg.Group)
 	if typed == "" || len(typed) > maxGroupName || strings.ContainsFunc(typed, unicode.IsControl) {
-		return nil, rpcerr.Invalidf("%.80q cannot be a group: give its name or its ID, in at most %d bytes", typed, maxGroupName)
+		return nil, rpcerr.Invalid(catalog.DirectoryGroupInvalid.Err(fmt.Sprintf("%.80q", typed), maxGroupName))
 	}
 	group := &pb.DirectoryGroup{Id: typed, Name: typed}
 	if group.Grants, err = readGrants(r.Msg.Grants); err != nil {
@@ -219,9 +222,9 @@ func identifyGroup(ctx context.Context, d *pb.UserDirectory, group *pb.Directory
 		case at >= 0:
 			named = d.Groups[at : at+1]
 		case len(named) > 1:
-			return rpcerr.Invalidf("%d groups named %q have a role: give the ID that `clusterctl directory list` shows", len(named), typed)
+			return rpcerr.Invalid(catalog.DirectoryGroupAmbiguous.Err(len(named), typed))
 		case len(named) == 0 && d.Ldap == nil:
-			return rpcerr.NotFoundf("no group %q has a role: see `clusterctl directory list`", typed)
+			return rpcerr.NotFound(catalog.DirectoryGroupWithoutRole.Err(typed))
 		}
 		if len(named) == 1 {
 			group.Id, group.Name = named[0].Id, named[0].Name
@@ -251,13 +254,13 @@ func (a accountService) DirectoryLookup(
 		return nil, err
 	}
 	if d.Ldap == nil {
-		return nil, rpcerr.Refusedf("%s uses OpenID Connect, which reveals a user's groups only at a sign-in", d.Name)
+		return nil, rpcerr.Refused(catalog.GroupsOnlyAtSignIn.Err(d.Name))
 	}
 	res := &apipb.DirectoryLookupResponse{}
 	if err := withLDAP(ctx, d, func(conn *ldap.Conn) error {
 		u, err := signin.FindUser(conn, d, r.Msg.User)
 		if err != nil {
-			return fmt.Errorf("%.80q: %w", r.Msg.User, err)
+			return catalog.WithCause.Err(fmt.Sprintf("%.80q", r.Msg.User), err)
 		}
 		res.User, res.Dn, res.Disabled = signin.AccountName(d.Name, u.Name), u.DN, u.Disabled
 		res.Groups, err = conn.GroupsOf(u)

@@ -15,6 +15,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/signin"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -48,7 +49,7 @@ func (a accountService) DirectoryProbe(
 	case len(in.GetServers()) > 0:
 		d.Ldap = &pb.LdapSettings{Servers: in.Servers, BindUser: in.BindUser, Base: in.Base, UserAttribute: in.UserAttribute}
 	default:
-		return nil, rpcerr.Invalidf("the directory has neither servers nor an issuer")
+		return nil, rpcerr.Invalid(catalog.DirectoryWithoutServers.Err())
 	}
 	return connect.NewResponse(&apipb.DirectoryCheckResponse{Results: signin.Probe(ctx, d)}), nil
 }

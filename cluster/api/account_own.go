@@ -14,6 +14,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/signin"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -46,9 +47,9 @@ func (a accountService) changeOwnAccount(
 	caller := access.CallerOf(ctx)
 	m.DB.View(func(s *pb.State) {
 		if account := s.Accounts[caller.User]; account == nil {
-			err = rpcerr.Refusedf("%s has no password: an administrator adds users with one", caller.User)
+			err = rpcerr.Refused(catalog.UserWithoutPassword.Err(caller.User))
 		} else if s.UserDirectories[account.Directory].GetOidc() != nil {
-			err = rpcerr.Refusedf("%s signs in through the provider %s, and has no password here", caller.User, account.Directory)
+			err = rpcerr.Refused(catalog.UserOfProvider.Err(caller.User, account.Directory))
 		}
 	})
 	if err != nil {
@@ -56,7 +57,7 @@ func (a accountService) changeOwnAccount(
 	}
 	account, err := a.h.SignIn.ConfirmPassword(ctx, m, caller.User, password)
 	if errors.Is(err, signin.ErrWrong) {
-		return rpcerr.Refusedf("the current password is wrong")
+		return rpcerr.Refused(catalog.CurrentPasswordWrong.Err())
 	} else if err != nil {
 		return signInError(err)
 	}
@@ -78,7 +79,7 @@ func (a accountService) OwnPasswordSet(
 ) (*connect.Response[apipb.OwnPasswordSetResponse], error) {
 	if err := a.changeOwnAccount(ctx, r.Msg.Password, func(_ *member.Member, account *pb.Account, set *pb.AccountSet) (err error) {
 		if account.Directory != "" {
-			return rpcerr.Refusedf("the password of %s is managed in the directory %s", account.Name, account.Directory)
+			return rpcerr.Refused(catalog.PasswordInDirectory.Err(account.Name, account.Directory))
 		}
 		set.PasswordHash, err = a.hashNewPassword(ctx, set.Name, r.Msg.NewPassword)
 		return err
@@ -101,7 +102,7 @@ func (a accountService) OwnSecondFactorSet(
 		}
 		if !set.RemoveSecondFactor {
 			if set.SecondFactor, res.RecoveryCodes, err = signin.NewSecondFactor(r.Msg.Key, r.Msg.Code); err != nil {
-				return rpcerr.Invalidf("%w", err)
+				return rpcerr.Invalid(err)
 			}
 		}
 		return a.confirmSecondFactor(ctx, m, account, r.Msg.CurrentCode)
@@ -113,10 +114,10 @@ func (a accountService) OwnSecondFactorSet(
 
 func checkSecondFactorChange(s *pb.State, account *pb.Account, removes bool) error {
 	if removes && cluster.NeedsSecondFactor(s, cluster.AccountGrants(s, account)) {
-		return rpcerr.Refusedf("your role needs a second factor: you can replace it, but not remove it")
+		return rpcerr.Refused(catalog.SecondFactorRequired.Err())
 	}
 	if err := cluster.Has(s, cluster.SignInFormat); err != nil && account.Directory != "" {
-		return rpcerr.Refusedf("%w", err)
+		return rpcerr.Refused(err)
 	}
 	return nil
 }
@@ -127,7 +128,7 @@ func (a accountService) confirmSecondFactor(ctx context.Context, m *member.Membe
 		return nil
 	}
 	if strings.TrimSpace(code) == "" {
-		return rpcerr.Refusedf("changing the second factor needs a code of the current one, or a recovery code")
+		return rpcerr.Refused(catalog.SecondFactorNeedsCode.Err())
 	}
 	return signInError(a.h.SignIn.ConfirmCode(ctx, m, account, code))
 }

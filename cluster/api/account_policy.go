@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/signin"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -56,8 +58,8 @@ func (a accountService) SignInPolicySet(
 	}
 	policy := &pb.SignInPolicy{IdleMs: r.Msg.IdleMs}
 	if ms := policy.GetIdleMs(); ms != 0 && (ms < minIdleTimeout.Milliseconds() || ms > signin.SessionTime.Milliseconds()) {
-		return nil, rpcerr.Invalidf("the idle timeout is %g minutes: give %g minutes to %g hours, or 0 for none",
-			float64(ms)/float64(time.Minute.Milliseconds()), minIdleTimeout.Minutes(), signin.SessionTime.Hours())
+		return nil, rpcerr.Invalid(catalog.IdleTimeoutRange.Err(fmt.Sprintf("%g", float64(ms)/float64(time.Minute.Milliseconds())),
+			fmt.Sprintf("%g", minIdleTimeout.Minutes()), fmt.Sprintf("%g", signin.SessionTime.Hours())))
 	}
 	if r.Msg.SecondFactor != "" {
 		grants, err := readGrants([]*apipb.GrantInfo{{Role: r.Msg.SecondFactor}})
@@ -67,7 +69,7 @@ func (a accountService) SignInPolicySet(
 		policy.SecondFactorFrom = &grants[0].Role
 	}
 	if policy.IdleMs == nil && policy.SecondFactorFrom == nil {
-		return nil, rpcerr.Invalidf("nothing to change: give the role that needs a second factor, or an idle timeout")
+		return nil, rpcerr.Invalid(catalog.SignInPolicyUnchanged.Err())
 	}
 	set := &pb.SignInPolicySet{Policy: policy}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_SignInPolicySet{SignInPolicySet: set}}); err != nil {

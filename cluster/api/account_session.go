@@ -4,7 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +18,7 @@ import (
 	"quorate/cluster/internal/signin"
 	"quorate/cluster/member"
 	"quorate/cluster/names"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources"
 )
@@ -44,7 +45,7 @@ func (a accountService) userOfSessions(ctx context.Context, m *member.Member, ty
 	}
 	if !administers {
 		return "", connect.NewError(connect.CodePermissionDenied,
-			errors.New("only an administrator of the cluster can see or end the sessions of other users: leave out the name"))
+			catalog.SessionsOfOthers.Err())
 	}
 	var known []string
 	m.DB.View(func(s *pb.State) {
@@ -64,7 +65,7 @@ func (a accountService) userOfSessions(ctx context.Context, m *member.Member, ty
 	if at := slices.IndexFunc(known, func(other string) bool { return resources.SameLabel(other, name) }); at >= 0 {
 		return known[at], nil
 	}
-	return "", rpcerr.NotFoundf("there is no user %.80q: see `clusterctl user list`", typed)
+	return "", rpcerr.NotFound(catalog.NoSuchUser.Err(fmt.Sprintf("%.80q", typed)))
 }
 
 // sessionsOf returns the valid sessions and access files of a user.
@@ -159,7 +160,7 @@ func (a accountService) SessionEnd(
 		}
 		if chosen.Kind == kindAddedFile && !isRoot(ctx) && user != access.CallerOf(ctx).User {
 			return nil, connect.NewError(connect.CodePermissionDenied,
-				errors.New("only root on a node can revoke another user's access file from `clusterctl user add`: run this command there"))
+				catalog.RevocationNeedsRoot.Err())
 		}
 		hash, err := hex.DecodeString(chosen.Id)
 		if err != nil {
@@ -176,20 +177,20 @@ func (a accountService) SessionEnd(
 // chosenSessions returns those of a user's sessions and access files that a request names.
 func chosenSessions(all *apipb.SessionListResponse, r *apipb.SessionEndRequest) ([]*apipb.SessionInfo, error) {
 	if !r.All && len(r.Ids) == 0 {
-		return nil, rpcerr.Invalidf("nothing to end: give IDs from `clusterctl user sessions`, or --all")
+		return nil, rpcerr.Invalid(catalog.NoSessionNamed.Err())
 	}
 	named := map[*apipb.SessionInfo]bool{}
 	for _, typed := range r.Ids {
 		id := strings.ToLower(strings.TrimSpace(typed))
 		if len(id) < minSessionID {
-			return nil, rpcerr.Invalidf("%q is too short for an ID: give at least its first %d digits", typed, minSessionID)
+			return nil, rpcerr.Invalid(catalog.SessionIDTooShort.Err(typed, minSessionID))
 		}
 		matches := slices.DeleteFunc(slices.Clone(all.Sessions), func(s *apipb.SessionInfo) bool { return !strings.HasPrefix(s.Id, id) })
 		if len(matches) == 0 {
-			return nil, rpcerr.NotFoundf("%s has no session or access file %.80q: see `clusterctl user sessions`", all.User, typed)
+			return nil, rpcerr.NotFound(catalog.NoSuchSession.Err(all.User, fmt.Sprintf("%.80q", typed)))
 		}
 		if len(matches) > 1 {
-			return nil, rpcerr.Invalidf("%d IDs begin with %q: give more digits", len(matches), typed)
+			return nil, rpcerr.Invalid(catalog.SessionIDAmbiguous.Err(len(matches), typed))
 		}
 		named[matches[0]] = true
 	}

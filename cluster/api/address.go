@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources/address"
 )
@@ -19,19 +21,16 @@ func readAddress(text string) (string, error) {
 	host, _, _ := strings.Cut(strings.TrimSpace(text), "/")
 	ip, err := netip.ParseAddr(strings.Trim(host, "[]"))
 	if err != nil || ip.Zone() != "" {
-		return "", rpcerr.Invalidf("--ip %.100q is not an address: write it as 192.168.100.200 or 2001:db8::200", text)
+		return "", rpcerr.Invalid(catalog.ClusterIPUnreadable.Err(fmt.Sprintf("%.100q", text)))
 	}
 	return ip.Unmap().String(), nil
 }
 
 // checkAddress refuses a cluster address that is outside this node's networks or already in use.
 func (h *API) checkAddress(ctx context.Context, text string) error {
-	invalid := func(format string, a ...any) error {
-		return rpcerr.Invalidf(format, a...)
-	}
 	ip, err := netip.ParseAddr(text)
 	if err != nil || ip.String() != text {
-		return invalid("--ip %q is not an address: write it as 192.168.100.200 or 2001:db8::200", text)
+		return rpcerr.Invalid(catalog.ClusterIPInvalid.Err(text))
 	}
 	addrs, err := h.Addresses()
 	if err != nil {
@@ -40,17 +39,17 @@ func (h *API) checkAddress(ctx context.Context, text string) error {
 	var networks []string
 	for _, a := range addrs {
 		if a.Host == ip.String() {
-			return invalid("--ip %s is this node's own address: the cluster needs one of its own", ip)
+			return rpcerr.Invalid(catalog.ClusterIPOfNode.Err(ip))
 		}
-		if why := member.Reserved(a.Network, ip); why != "" {
-			return invalid("--ip %s is %s: choose another address there", ip, why)
+		if why := member.CodedReserved(a.Network, ip); !why.IsZero() {
+			return rpcerr.Invalid(catalog.ClusterIPReserved.Err(ip, why))
 		}
 		if cluster.OnNetwork(a.Network, text) {
 			return probeAddress(ctx, ip, a.Network)
 		}
 		networks = append(networks, a.Network)
 	}
-	return invalid("--ip %s is in none of this node's networks, which are %v", ip, networks)
+	return rpcerr.Invalid(catalog.ClusterIPOutside.Err(ip, networks))
 }
 
 // probeAddress checks from this node whether another host uses an address.

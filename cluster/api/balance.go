@@ -108,7 +108,7 @@ func (h *API) BalanceRun(
 		if r.Msg.Apply {
 			var refused *replica.RefusedError
 			if _, err := m.Propose(ctx, cluster.BalanceCommand(mv)); errors.As(err, &refused) {
-				info.Refused = refused.Error()
+				info.Refused, info.CodedRefused = refused.Error(), nil
 			} else if err != nil {
 				return nil, err
 			}

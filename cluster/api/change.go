@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"strings"
 
@@ -14,7 +13,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/claim"
 	"quorate/cluster/member"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
 )
@@ -101,7 +100,7 @@ func (h *API) checkAddedFile(ctx context.Context, m *member.Member, folder strin
 		return nil
 	}
 	if err := m.Host.CheckSharedBases(folder, vm.Disk{Path: add.Path, Format: strings.ToLower(add.Format)}); err != nil {
-		return member.RootAlone("%w", err)
+		return connect.NewError(connect.CodePermissionDenied, catalog.NeedsRoot.Err(err))
 	}
 	return nil
 }
@@ -143,11 +142,10 @@ func savedForChange(ctx context.Context, m *member.Member, r *apipb.VmChangeRequ
 		saved = isSaved(ctx, g)
 		switch {
 		case g != nil && g.Type != cluster.TypeVM:
-			err = fmt.Errorf("%s is not a VM: see `clusterctl group set --help`", r.Name)
+			err = catalog.NotAVM.Err(r.Name)
 		case !saved || r.GetSet() != nil && !needsStoppedVM(r.GetSet()) || onlyLimits(r):
 		default:
-			err = fmt.Errorf("%s is saved, and will resume with its current devices: "+
-				"start it first, or discard its saved state with `clusterctl vm discard-state %s`", r.Name, shell.Quote(r.Name))
+			err = catalog.ChangeOfSavedVM.Err(r.Name)
 		}
 	})
 	if err != nil {

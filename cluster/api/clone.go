@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
@@ -17,6 +16,8 @@ import (
 	"quorate/cluster/internal/quota"
 	"quorate/cluster/member"
 	"quorate/cluster/seed"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/provision"
 	"quorate/resources/vm"
 )
@@ -28,7 +29,11 @@ func (h *API) VmClone(ctx context.Context, r *connect.Request[apipb.VmCloneReque
 		if err := vm.CheckName(next); err != nil {
 			return nil, connect.NewError(connect.CodeInvalidArgument, err)
 		}
-		task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_CLONE, Machine: name, NewName: next, Detail: "as " + next}
+		detail := catalog.TaskAsVM.With(next)
+		task := &pb.TaskBegin{
+			Operation: pb.Operation_OPERATION_CLONE, Machine: name, NewName: next, Detail: detail.String(),
+			CodedDetail: messagepb.Of(detail),
+		}
 		if r.Msg.Checkpoint != "" {
 			task.Operation = pb.Operation_OPERATION_CHECKPOINT_CLONE
 		}
@@ -43,7 +48,7 @@ func (h *API) VmClone(ctx context.Context, r *connect.Request[apipb.VmCloneReque
 		if err != nil {
 			return nil, err
 		}
-		request := provision.Request{Task: task, Name: next, Volume: volume, IfTaken: "choose another name"}
+		request := provision.Request{Task: task, Name: next, Volume: volume, IfTaken: catalog.AnotherNameAdvice.With()}
 		if _, err := provision.Run(ctx, &provisioner.Node{Member: m}, request, &cloning{h: h, m: m, request: r.Msg}); err != nil {
 			return nil, err
 		}
@@ -111,7 +116,7 @@ func (h *API) offMachine(ctx context.Context, m *member.Member, name string, may
 	m.DB.View(func(s *pb.State) {
 		g := s.Groups[name]
 		if err = checkOff(g); err == nil && g.GetSaved() != nil {
-			err = fmt.Errorf("%s is saved: start it, and shut it down", name)
+			err = catalog.CloneOfSavedVM.Err(name)
 		}
 	})
 	if err != nil && !mayRun {

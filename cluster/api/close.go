@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"connectrpc.com/connect"
 
@@ -12,6 +11,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/csv/directory"
+	"quorate/internal/catalog"
 )
 
 // CsvMaintenance implements the service.
@@ -33,14 +33,14 @@ func (h *API) CsvMaintenance(
 	if r.Msg.On {
 		err = m.UntilClosed(ctx, name, func(v *pb.Volume) error {
 			if v == nil || !v.Maintenance {
-				return connect.NewError(connect.CodeAborted, fmt.Errorf("the maintenance of %s was ended in the meantime", name))
+				return connect.NewError(connect.CodeAborted, catalog.MaintenanceEndedMeanwhile.Err(name))
 			}
 			return nil
 		}, r.Msg.Save)
-		if why := m.NotSavedFor(name); err != nil && why != "" {
+		if why := m.CodedNotSavedFor(name); err != nil && !why.IsZero() {
 			_, off := m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeMaintenance{VolumeMaintenance: &pb.VolumeMaintenance{Name: name}}})
 			return nil, connect.NewError(connect.CodeFailedPrecondition,
-				errors.Join(fmt.Errorf("%s; the maintenance of %s is cancelled", why, name), off))
+				errors.Join(catalog.MaintenanceCancelled.Err(why, name), off))
 		}
 	} else {
 		err = m.UntilMounted(ctx, name)
@@ -92,7 +92,7 @@ func removeVolume(ctx context.Context, m *member.Member, r *apipb.CsvRemoveReque
 	}
 	err = m.UntilClosed(ctx, name, func(v *pb.Volume) error {
 		if v != nil && !v.Removing {
-			return connect.NewError(connect.CodeAborted, fmt.Errorf("the removal of %s was cancelled", name))
+			return connect.NewError(connect.CodeAborted, catalog.VolumeRemovalCancelled.Err(name))
 		}
 		return nil
 	}, false)
@@ -101,7 +101,7 @@ func removeVolume(ctx context.Context, m *member.Member, r *apipb.CsvRemoveReque
 	}
 	if dir != "" {
 		if err := directory.New(dir).Unmark(ctx); err != nil {
-			return nil, fmt.Errorf("%s was removed, but its directory is still marked as a volume: %w", name, err)
+			return nil, catalog.VolumeMarkRemains.Err(name, err)
 		}
 	}
 	return &apipb.CsvRemoveResponse{Disk: disk + dir}, nil

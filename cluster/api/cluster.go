@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 )
 
 var _ apipbconnect.ClusterServiceHandler = (*API)(nil)
@@ -35,7 +36,7 @@ func (h *API) NodeAdd(ctx context.Context, r *connect.Request[apipb.NodeAddReque
 		return err
 	}
 	if len(r.Msg.Nodes) == 0 {
-		return connect.NewError(connect.CodeInvalidArgument, errors.New("name the nodes to add with --node"))
+		return connect.NewError(connect.CodeInvalidArgument, catalog.NodesToAddMissing.Err())
 	}
 	if err := m.Barrier(ctx); err != nil {
 		return err
@@ -46,8 +47,7 @@ func (h *API) NodeAdd(ctx context.Context, r *connect.Request[apipb.NodeAddReque
 		return err
 	}
 	if len(others) == 0 {
-		return connect.NewError(connect.CodeFailedPrecondition, errors.New("all named servers are already nodes of this cluster: "+
-			"see `clusterctl node list`. If one was reinstalled, evict it with `clusterctl node evict`, and then add it"))
+		return connect.NewError(connect.CodeFailedPrecondition, catalog.AllAreNodes.Err())
 	}
 	var portals []string
 	m.DB.View(func(s *pb.State) { portals = append(portals, s.Portals...) })
@@ -171,8 +171,8 @@ func (h *API) QuorumSet(
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	if err := m.SetQuorum(ctx, member.WitnessWish{Mode: r.Msg.Mode, Disk: r.Msg.Witness, Share: r.Msg.Share, Force: r.Msg.Force},
-		"requested by an administrator"); err != nil {
+	if err := m.CodedSetQuorum(ctx, member.WitnessWish{Mode: r.Msg.Mode, Disk: r.Msg.Witness, Share: r.Msg.Share, Force: r.Msg.Force},
+		catalog.RequestedByAdministrator.With()); err != nil {
 		return nil, err
 	}
 	q := m.QuorumInfo(m.DB.Clone())

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/collect"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 )
 
 // logPiece is the size of the chunks in which a file is sent, in bytes.
@@ -27,7 +27,7 @@ func (h *API) LogCollect(
 		return err
 	}
 	if r.Msg.UntilMs <= r.Msg.SinceMs {
-		return connect.NewError(connect.CodeInvalidArgument, errors.New("the time span ends before it begins"))
+		return connect.NewError(connect.CodeInvalidArgument, catalog.TimeSpanReversed.Err())
 	}
 	if r.Msg.Node != "" && !askedByNode(ctx) {
 		id, err := m.NodeNamed(r.Msg.Node)

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"strings"
 
 	"connectrpc.com/connect"
 
@@ -12,7 +11,9 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/options"
+	"quorate/internal/catalog"
 	"quorate/internal/choice"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 )
 
@@ -30,7 +31,7 @@ func (h *API) ClusterSet(
 	sensitivity := r.Msg.Sensitivity
 	if sensitivity != "" {
 		if sensitivity, err = choice.Of(sensitivity, options.Profiles()); err != nil {
-			return nil, rpcerr.Invalidf("--sensitivity: %w", err)
+			return nil, rpcerr.Invalid(catalog.SensitivityInvalid.Err(err))
 		}
 	}
 	// Set the address first, because it is the most likely to be refused.
@@ -103,8 +104,7 @@ func (h *API) ClusterUpgrade(
 			return nil, err
 		}
 	case len(waits) > 0:
-		return nil, rpcerr.Refusedf("the database stays at format %d: %s; upgrade those nodes, then retry",
-			res.From, strings.Join(waits, ", and "))
+		return nil, rpcerr.Refused(catalog.UpgradeWaits.Err(res.From, message.ListOf(waits, ", and ")))
 	}
 	return connect.NewResponse(res), nil
 }

@@ -3,8 +3,6 @@ package api
 import (
 	"context"
 	"crypto/x509"
-	"errors"
-	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -19,6 +17,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -44,8 +43,7 @@ func (h *API) ConsoleLogin(
 		return nil, err
 	}
 	if h.Opt.Console.Off() {
-		return nil, rpcerr.Refusedf("the web console of %s is off: set `listen` under `console` in its clusterd.yaml, or use another node",
-			h.Opt.Name)
+		return nil, rpcerr.Refused(catalog.ConsoleOff.Err(h.Opt.Name))
 	}
 	_, port, err := net.SplitHostPort(h.Opt.Console.Listen)
 	if err != nil {
@@ -63,7 +61,7 @@ func (h *API) ConsoleLogin(
 	})
 	hosts = slices.DeleteFunc(hosts, func(host string) bool { return host == "" })
 	if len(hosts) == 0 {
-		return nil, connect.NewError(connect.CodeUnavailable, errors.New("this node does not know its address yet: try again"))
+		return nil, connect.NewError(connect.CodeUnavailable, catalog.OwnAddressUnknown.Err())
 	}
 	for _, host := range hosts {
 		res.Nodes = append(res.Nodes, "https://"+net.JoinHostPort(host, port)+"/")
@@ -130,7 +128,7 @@ func (h *API) RedeemElsewhere(ctx context.Context, code string) (user string, ce
 		cancel() // the other nodes cannot have the code
 	}
 	if user == "" {
-		return "", nil, errors.New("no node has issued this code")
+		return "", nil, catalog.CodeNotIssued.Err()
 	}
 	return user, certificate, nil
 }
@@ -247,7 +245,7 @@ func (h *API) SessionCaller(user string, credential []byte) (caller access.Calle
 		case slices.ContainsFunc(cluster.SortedNodes(s), func(n *pb.Node) bool { return n.Name == node }):
 			caller = access.Caller{Role: access.Administrator, User: user}
 		default:
-			err = fmt.Errorf("%s is no longer in the cluster", node)
+			err = catalog.NodeLeftCluster.Err(node)
 		}
 	})
 	return caller, err

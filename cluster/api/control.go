@@ -13,6 +13,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
@@ -32,7 +34,7 @@ func (h *API) VmControl(
 	}
 	name, op := r.Msg.Name, controls[r.Msg.Operation]
 	if op == pb.Operation_OPERATION_UNSPECIFIED {
-		return nil, rpcerr.Invalidf("the operation is %q: it must be restart, reset, pause or resume", r.Msg.Operation)
+		return nil, rpcerr.Invalid(catalog.ControlInvalid.Err(r.Msg.Operation))
 	}
 	restarts := op == pb.Operation_OPERATION_RESTART
 	if restarts {
@@ -76,7 +78,7 @@ func checkRestart(ctx context.Context, m *member.Member, name string) error {
 		return nil
 	}
 	if g, err := m.GroupInfo(name); err == nil && len(g.LostFiles) > 0 {
-		return rpcerr.Refusedf("%s was not restarted: it runs with deleted files, which a restart would lose. See `clusterctl status`", name)
+		return rpcerr.Refused(catalog.RestartWouldLoseFiles.Err(name))
 	}
 	reading, cancel := context.WithTimeout(ctx, agent.SettingsRead)
 	defer cancel()
@@ -88,7 +90,7 @@ func checkRestart(ctx context.Context, m *member.Member, name string) error {
 		})
 	}
 	if err != nil && reading.Err() == nil {
-		return rpcerr.Refusedf("%s was not restarted, because it could not start again: %v", name, err)
+		return rpcerr.Refused(catalog.RestartCouldNotStart.Err(name, message.OfError(err)))
 	}
 	return nil
 }
@@ -98,15 +100,16 @@ func controlFinished(s *pb.State, name string, task *pb.Task) (bool, error) {
 	g := s.Groups[name]
 	switch {
 	case g == nil || task == nil:
-		return false, rpcerr.NotFoundf("%s was removed in the meantime", name)
+		return false, rpcerr.NotFound(catalog.RemovedMeanwhile.Err(name))
 	case task.Outcome == pb.TaskOutcome_TASK_OUTCOME_NONE:
 		return false, nil
 	case task.Outcome != pb.TaskOutcome_TASK_OUTCOME_DONE:
-		return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s did not complete: %s", cluster.TaskTitle(task), task.Reason))
+		return false,
+			connect.NewError(connect.CodeAborted, catalog.TaskDidNotComplete.Err(cluster.CodedTaskTitle(task), task.CodedReason.Text(task.Reason)))
 	case task.Operation != pb.Operation_OPERATION_RESTART:
 		return true, nil
 	case g.Desire != pb.Desire_DESIRE_STARTED:
-		return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was stopped in the meantime", name))
+		return false, connect.NewError(connect.CodeAborted, catalog.VMStoppedMeanwhile.Err(name))
 	}
 	return provisioner.StartedHere(s, g)
 }

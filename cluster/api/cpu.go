@@ -3,13 +3,14 @@ package api
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/migration"
 )
@@ -43,7 +44,7 @@ func (h *API) ClusterCpuSet(
 	m.DB.View(func(s *pb.State) { model, err = agent.ChosenModel(s, r.Msg.Model, r.Msg.Force) })
 	switch {
 	case errors.Is(err, agent.ErrUnknownModel):
-		return nil, rpcerr.Invalidf("%q: %w; choose auto, host or %s", r.Msg.Model, err, strings.Join(migration.Models(), ", "))
+		return nil, rpcerr.Invalid(catalog.CPUModelUnknown.Err(r.Msg.Model, err, message.ListOf(migration.Models(), ", ")))
 	case err != nil:
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}

@@ -18,6 +18,8 @@ import (
 	"quorate/cluster/peer"
 	"quorate/cluster/trust"
 	"quorate/cluster/validate"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/quorum"
 )
@@ -64,7 +66,7 @@ func (h *API) CreateCluster(ctx context.Context, r *apipb.CreateRequest, tell me
 		m = h.current()
 	}
 	if err := m.Complete(ctx, r, others, tell); err != nil {
-		return fmt.Errorf("cluster %s was created, but is not complete. Solve this problem, and run the same command again: %w", r.Name, err)
+		return catalog.ClusterIncomplete.Err(r.Name, err)
 	}
 	if err := h.endCreating(); err != nil {
 		return err
@@ -75,28 +77,25 @@ func (h *API) CreateCluster(ctx context.Context, r *apipb.CreateRequest, tell me
 // checkCreate validates a request to create a cluster. m is not nil if an earlier attempt has founded the
 // cluster.
 func (h *API) checkCreate(ctx context.Context, r *apipb.CreateRequest, m *member.Member) error {
-	invalid := func(format string, a ...any) error {
-		return rpcerr.Invalidf(format, a...)
-	}
-	if err := cluster.CheckName("cluster", r.Name); err != nil {
-		return invalid("%v", err)
+	if err := cluster.CodedCheckName(catalog.NounCluster.With(), r.Name); err != nil {
+		return rpcerr.Invalid(message.OfError(err).Err())
 	}
 	if r.Quorum != "" {
 		mode, err := member.ReadMode(member.WitnessWish{Mode: r.Quorum, Disk: r.Witness, Share: r.Share})
 		if err != nil {
-			return invalid("%v", err)
+			return rpcerr.Invalid(message.OfError(err).Err())
 		}
 		r.Quorum = string(mode)
 	}
 	if r.Share != "" {
 		switch {
 		case r.Witness != "":
-			return invalid("a witness on a share needs the mode %s and no disk: omit --share or --witness", quorum.NodeAndShareMajority)
+			return rpcerr.Invalid(catalog.ShareWithDisk.Err(quorum.NodeAndShareMajority))
 		case !filepath.IsAbs(r.Share):
-			return invalid("use the path at which all nodes have the share mounted: %q is not an absolute path", r.Share)
+			return rpcerr.Invalid(catalog.ShareNotAbsolute.Err(r.Share))
 		}
 		if err := h.Guards(r.Share); err != nil {
-			return rpcerr.Refusedf("%s cannot hold the witness: %w", r.Share, err)
+			return rpcerr.Refused(catalog.ShareUnfit.Err(r.Share, err))
 		}
 	}
 	had := ""
@@ -115,17 +114,17 @@ const maxNamed = 64
 
 func checkNamed(specs []string) error {
 	if len(specs) > maxNamed {
-		return rpcerr.Invalidf("%d servers are named with --node, but one command accepts at most %d", len(specs), maxNamed)
+		return rpcerr.Invalid(catalog.TooManyServers.Err(len(specs), maxNamed))
 	}
 	return nil
 }
 
 // nodeLabel returns how a --node value is displayed. An enrolment line is long and contains a secret.
-func nodeLabel(spec string) string {
+func nodeLabel(spec string) message.Text {
 	if line, err := trust.ParseLine(spec); err == nil {
-		return "the enrolment line of " + line.Name
+		return catalog.EnrolmentLineOf.With(line.Name)
 	}
-	return spec
+	return message.Plain(spec)
 }
 
 // openAll opens the enrolment of every named server except this one and the members of its cluster. It
@@ -188,7 +187,7 @@ func (h *API) openOne(ctx context.Context, spec string) (*peer.Node, *apipb.Node
 	}
 	d, err := r.Describe(ctx, connect.NewRequest(&apipb.DescribeRequest{}))
 	if err != nil {
-		return nil, nil, fmt.Errorf("node %s: %w", r.Name, err)
+		return nil, nil, catalog.NodeWithCause.Err(r.Name, err)
 	}
 	r.Name = d.Msg.Name
 	return r, d.Msg, nil
@@ -196,16 +195,16 @@ func (h *API) openOne(ctx context.Context, spec string) (*peer.Node, *apipb.Node
 
 func sameServer(a, b, name string) error {
 	if a == b {
-		return rpcerr.Invalidf("%s is named twice with --node: name each server once", nodeLabel(a))
+		return rpcerr.Invalid(catalog.ServerNamedTwice.Err(nodeLabel(a)))
 	}
-	return rpcerr.Invalidf("%s and %s are the same server, %s: name each server once with --node", nodeLabel(a), nodeLabel(b), name)
+	return rpcerr.Invalid(catalog.SameServerTwice.Err(nodeLabel(a), nodeLabel(b), name))
 }
 
 // checkDistinct refuses a server that has the name or an identifier of one of the others.
 func checkDistinct(d *apipb.NodeDescription, others []*apipb.NodeDescription) error {
 	for _, o := range others {
 		if strings.EqualFold(o.Name, d.Name) {
-			return rpcerr.Invalidf("two servers are named %s: give one of them another host name, or `name:` in /etc/quorate/clusterd.yaml", d.Name)
+			return rpcerr.Invalid(catalog.ServersShareName.Err(d.Name))
 		}
 		if shared := validate.Shared(o, d); len(shared) > 0 {
 			return connect.NewError(connect.CodeFailedPrecondition, errors.New(strings.Join(shared, "; ")))
@@ -218,14 +217,14 @@ func (h *API) loginAll(ctx context.Context, portal string, others []*member.Enro
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		if _, err := h.SAN.Login(ctx, portal, "", chapOf(nil)); err != nil {
-			return fmt.Errorf("node %s: log in to %s: %w", h.Opt.Name, portal, err)
+			return catalog.PortalLoginFailed.Err(h.Opt.Name, portal, err)
 		}
 		return nil
 	})
 	for _, o := range others {
 		g.Go(func() error {
 			if _, err := o.SanLogin(ctx, connect.NewRequest(&apipb.SanLoginRequest{Portal: portal})); err != nil {
-				return fmt.Errorf("node %s: log in to %s: %w", o.Name, portal, err)
+				return catalog.PortalLoginFailed.Err(o.Name, portal, err)
 			}
 			return nil
 		})
@@ -245,7 +244,7 @@ func commonFormat(others []*member.Enrollee) uint32 {
 // Join implements the service. A member calls it to add this node to its cluster.
 func (h *API) Join(ctx context.Context, r *connect.Request[apipb.JoinRequest]) (*connect.Response[apipb.JoinResponse], error) {
 	if m := h.current(); m != nil {
-		return nil, rpcerr.Refusedf("node %s is already in cluster %s", h.Opt.Name, m.ID.ClusterID)
+		return nil, rpcerr.Refused(catalog.NodeInOtherCluster.Err(h.Opt.Name, m.ID.ClusterID))
 	}
 	if err := h.Node.Join(ctx, r.Msg); err != nil {
 		return nil, err

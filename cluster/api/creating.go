@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"strings"
@@ -17,6 +16,8 @@ import (
 	"quorate/cluster/vacate"
 	"quorate/cluster/validate"
 	"quorate/disk/san"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/quorum"
 )
@@ -45,18 +46,15 @@ func (h *API) unfinishedCreation(name string) (*member.Member, error) {
 	if string(id) == m.ID.ClusterID && have == name {
 		return m, nil
 	}
-	return nil, rpcerr.Refusedf("node %s is already in cluster %s: add other nodes with `clusterctl node add`", h.Opt.Name, have)
+	return nil, rpcerr.Refused(catalog.AlreadyInCluster.Err(h.Opt.Name, have))
 }
 
 // checkWitness refuses an unsuitable witness before the cluster is created.
 func (h *API) checkWitness(ctx context.Context, r *apipb.CreateRequest, others []*member.Enrollee) error {
-	invalid := func(format string, a ...any) error {
-		return rpcerr.Invalidf(format, a...)
-	}
 	onDisk := r.Quorum != "" && quorum.Mode(r.Quorum).OnDisk()
 	switch none := len(r.Portals) == 0 && !san.OfKernel(r.Witness) && !h.SAN.HasKernelLUNs(ctx); {
 	case none && (r.Witness != "" || onDisk):
-		return invalid("a witness on a disk needs a SAN: name its portal with --portal%s", h.withheldLUNs(ctx))
+		return rpcerr.Invalid(catalog.WitnessNeedsSAN.Err(h.withheldLUNs(ctx)))
 	case none || r.Share != "" || r.Quorum != "" && !onDisk:
 		return nil
 	}
@@ -70,14 +68,14 @@ func (h *API) checkWitness(ctx context.Context, r *apipb.CreateRequest, others [
 	}
 	chosen, err := chosenWitness(luns, len(members), r)
 	if refusal, ok := errors.AsType[*connect.Error](err); ok {
-		return connect.NewError(refusal.Code(), fmt.Errorf("%w%s", refusal.Unwrap(), h.withheldLUNs(ctx)))
+		return connect.NewError(refusal.Code(), catalog.OneAfterAnother.Err(refusal.Unwrap(), h.withheldLUNs(ctx)))
 	}
 	if err != nil || chosen == nil || r.Force {
 		return err
 	}
 	lun, err := h.SAN.Open(ctx, chosen.LUN.Url, "format")
 	if err != nil {
-		return fmt.Errorf("open %s for the witness: %w", chosen.LUN.Url, err)
+		return catalog.WitnessLUNUnopened.Err(chosen.LUN.Url, err)
 	}
 	defer lun.Close()
 	o, err := vacate.Look(ctx, lun, "")
@@ -85,9 +83,7 @@ func (h *API) checkWitness(ctx context.Context, r *apipb.CreateRequest, others [
 		err = o.Guarded(lun)
 	}
 	if err == nil && !o.Free() {
-		err = rpcerr.Refusedf(
-			"%s cannot be the witness: %s. If that is no longer needed, repeat the command with --force, which removes it, "+
-				"or name another LUN with --witness", chosen.LUN.Url, o)
+		err = rpcerr.Refused(catalog.WitnessLUNOccupied.Err(chosen.LUN.Url, o))
 	}
 	return err
 }
@@ -119,14 +115,13 @@ func chosenWitness(luns []validate.Shown, nodes int, r *apipb.CreateRequest) (*v
 	case r.Witness != "" && id == "" && strings.HasPrefix(strings.ToLower(r.Witness), "cluster disk "):
 		return nil, nil // a name that the disk gets when the cluster exists
 	case r.Witness != "" && id == "":
-		return nil, rpcerr.NotFoundf("this node sees no LUN %q; it sees %s", r.Witness, strings.Join(seen, ", "))
+		return nil, rpcerr.NotFound(catalog.WitnessLUNUnseen.Err(r.Witness, message.ListOf(seen, ", ")))
 	case r.Witness == "" && r.Quorum == "":
 		id = quorum.Choose(nodes, all).Witness
 	case r.Witness == "":
 		best, rejected := quorum.PickWitness(nodes, all)
 		if best == nil {
-			return nil, rpcerr.Refusedf("no LUN is suitable as witness: %w",
-				errors.Join(rejected, errors.New("create one on the SAN, or choose another --quorum")))
+			return nil, rpcerr.Refused(catalog.NoSuitableWitnessLUN.Err(errors.Join(rejected, catalog.CreateLUNAdvice.Err())))
 		}
 		id = best.ID
 	}

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -17,6 +16,8 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 )
 
@@ -46,7 +47,7 @@ func (h *API) addVolume(ctx context.Context, m *member.Member, r *apipb.CsvAddRe
 	s := m.DB.Clone()
 	if !s.Cluster.CsvEnabled {
 		return nil, connect.NewError(connect.CodeFailedPrecondition,
-			errors.New("shared volumes are not enabled: run `clusterctl csv enable` first"))
+			catalog.VolumesNotEnabled.Err())
 	}
 	if r.Path != "" {
 		if !agent.ByRoot(ctx, false) {
@@ -75,7 +76,7 @@ func (h *API) addVolume(ctx context.Context, m *member.Member, r *apipb.CsvAddRe
 		}
 	}
 	if s.Volumes[name] != nil {
-		return nil, rpcerr.Refusedf("there is already a volume %s", name)
+		return nil, rpcerr.Refused(catalog.VolumeNameTaken.Err(name))
 	}
 	if err := checkAddable(s, d, name, m.ID.NodeID); err != nil {
 		return nil, err
@@ -128,7 +129,7 @@ func volumeDisk(s *pb.State, name string) (*pb.Disk, error) {
 	if name != "" {
 		d, err := member.DiskNamed(s, name)
 		if err == nil && d.Role != pb.DiskRole_DISK_ROLE_AVAILABLE {
-			err = rpcerr.Refusedf("%s is already in use, as %s", d.Name, cluster.RoleOf(d.Role))
+			err = rpcerr.Refused(catalog.DiskInUse.Err(d.Name, cluster.RoleOf(d.Role)))
 		}
 		return d, err
 	}
@@ -140,7 +141,7 @@ func volumeDisk(s *pb.State, name string) (*pb.Disk, error) {
 	}
 	if best == nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition,
-			errors.New("no disk of the cluster is free: add one with `clusterctl disk add`"))
+			catalog.NoFreeDisk.Err())
 	}
 	return best, nil
 }
@@ -161,9 +162,9 @@ func (h *API) CsvCheck(ctx context.Context, r *connect.Request[apipb.CsvCheckReq
 	})
 	switch {
 	case dir != "":
-		return nil, rpcerr.Refusedf("%s is in %s: check that file system with its own tools", r.Msg.Volume, dir)
+		return nil, rpcerr.Refused(catalog.CheckOfDirectory.Err(r.Msg.Volume, dir))
 	case at == 0:
-		return nil, rpcerr.NotFoundf("there is no volume %q: see `clusterctl csv list`", r.Msg.Volume)
+		return nil, rpcerr.NotFound(catalog.NoSuchVolume.Err(r.Msg.Volume))
 	}
 	res, err := callOn(ctx, h, at, nodeService.CheckVolume, r.Msg)
 	if err != nil {
@@ -225,8 +226,9 @@ func (h *API) CsvMove(ctx context.Context, r *connect.Request[apipb.CsvMoveReque
 		return nil, err
 	}
 	name := r.Msg.Volume
+	reason := catalog.AdministratorRequested.With()
 	if _, err := m.Propose(ctx, &pb.Command{
-		Kind: &pb.Command_VolumeMove{VolumeMove: &pb.VolumeMove{Name: name, To: to, Reason: "an administrator requested it"}},
+		Kind: &pb.Command_VolumeMove{VolumeMove: &pb.VolumeMove{Name: name, To: to, Reason: reason.String(), CodedReason: messagepb.Of(reason)}},
 	}); err != nil {
 		return nil, err
 	}
@@ -234,10 +236,9 @@ func (h *API) CsvMove(ctx context.Context, r *connect.Request[apipb.CsvMoveReque
 		v := s.Volumes[name]
 		switch {
 		case v == nil:
-			return false, connect.NewError(connect.CodeAborted, fmt.Errorf("volume %s was removed in the meantime", name))
+			return false, connect.NewError(connect.CodeAborted, catalog.VolumeRemovedMeanwhile.Err(name))
 		case v.Coordinator != to && v.MoveTo != to:
-			return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was not moved: %s coordinates it; see `clusterctl events`",
-				name, cluster.NodeName(s, v.Coordinator)))
+			return false, connect.NewError(connect.CodeAborted, catalog.VolumeNotMoved.Err(name, cluster.NodeName(s, v.Coordinator)))
 		}
 		return v.Coordinator == to && v.ReadyEpoch == v.Epoch, nil
 	})

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
@@ -12,8 +11,9 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/internal/trash"
 )
 
@@ -57,7 +57,7 @@ func toDelete(ctx context.Context, m *member.Member, r *connect.Request[apipb.Vm
 	if mc, err := m.Host.Lookup(ctx, name); err != nil {
 		return nil, err
 	} else if mc != nil {
-		return nil, rpcerr.Refusedf("%s still has a process on %s: try again when it has exited", name, m.Server.Opt.Name)
+		return nil, rpcerr.Refused(catalog.ProcessRemains.Err(name, m.Server.Opt.Name))
 	}
 	if res, err = m.ToDelete(name, m.Folder(volume, name)); err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (h *API) deleteVM(ctx context.Context, m *member.Member, r *connect.Request
 		return nil, err
 	}
 	if err := m.DiscardAnnexed(old); err != nil {
-		return nil, fmt.Errorf("%s was deleted, but not all its disks on other volumes: %s", name, err.Error())
+		return nil, catalog.DeletedButDisksRemain.Err(name, message.OfError(err))
 	}
 	m.Log.Info("VM deleted", zap.String("machine", name), zap.String("folder", folder))
 	return res, nil
@@ -102,9 +102,9 @@ func checkOff(g *pb.Group) error {
 	case g == nil:
 		return nil
 	case g.Type != cluster.TypeVM:
-		return fmt.Errorf("%s is a group, not a VM: see `clusterctl group --help`", g.Name)
+		return catalog.GroupNotVM.Err(g.Name)
 	case g.Desire != pb.Desire_DESIRE_STOPPED || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE:
-		return fmt.Errorf("%s is not off: stop it first with `clusterctl vm stop %s`", g.Name, shell.Quote(g.Name))
+		return catalog.StopVMFirst.Err(g.Name)
 	}
 	return nil
 }

@@ -15,6 +15,8 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/quorum"
 )
@@ -53,7 +55,8 @@ func (h *API) ClusterDestroy(
 	}
 	if s.Quorum.GetWitnessDisk() != "" || s.Quorum.GetWitnessShare() != "" {
 		tell.Say("quorum", "release the witness")
-		if err := m.SetQuorum(ctx, member.WitnessWish{Mode: string(quorum.NodeMajority)}, "requested by an administrator"); err != nil {
+		if err := m.CodedSetQuorum(ctx, member.WitnessWish{Mode: string(quorum.NodeMajority)},
+			catalog.RequestedByAdministrator.With()); err != nil {
 			return err
 		}
 	}
@@ -96,8 +99,7 @@ func (h *API) removeAndWait(ctx context.Context, m *member.Member, n *pb.Node) e
 		}
 		select {
 		case <-ctx.Done():
-			return rpcerr.Refusedf("%s was removed, but has not noticed it after %v: restart clusterd there, and repeat the command",
-				n.Name, departureTimeout)
+			return rpcerr.Refused(catalog.DepartureUnnoticed.Err(n.Name, departureTimeout))
 		case <-time.After(departureTimeout / 100):
 		}
 	}
@@ -108,7 +110,7 @@ func (h *API) removeAndWait(ctx context.Context, m *member.Member, n *pb.Node) e
 // nodes that are down.
 func checkDestroyable(s *pb.State, name string) error {
 	if !strings.EqualFold(name, s.Cluster.Name) {
-		return rpcerr.Invalidf("this is cluster %s, not %q: nothing was done", s.Cluster.Name, name)
+		return rpcerr.Invalid(catalog.WrongClusterName.Err(s.Cluster.Name, name))
 	}
 	var runs, down []string
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
@@ -125,10 +127,9 @@ func checkDestroyable(s *pb.State, name string) error {
 	}
 	switch {
 	case len(runs) > 0:
-		return rpcerr.Refusedf("these VMs and groups are not off: %s. Stop them first", strings.Join(runs, ", "))
+		return rpcerr.Refused(catalog.GroupsNotOff.Err(message.ListOf(runs, ", ")))
 	case len(down) > 0:
-		return rpcerr.Refusedf("these nodes are not up, and could not be notified: %s. Start them, or remove them with `clusterctl node evict`",
-			strings.Join(down, ", "))
+		return rpcerr.Refused(catalog.NodesNotNotified.Err(message.ListOf(down, ", ")))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	"quorate/csv/directory"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -22,7 +23,7 @@ func (h *API) AnswerDirectory(
 	}
 	q := r.Msg
 	if !filepath.IsAbs(q.Path) || q.Test == "" || filepath.Base(q.Test) != q.Test {
-		return nil, rpcerr.Invalidf("%q in %q is not a valid directory test", q.Test, q.Path)
+		return nil, rpcerr.Invalid(catalog.DirectoryTestInvalid.Err(q.Test, q.Path))
 	}
 	ctx, cancel := context.WithTimeout(ctx, agent.OpenTimeout)
 	defer cancel()

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -14,6 +13,9 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 )
 
@@ -27,7 +29,7 @@ func (h *API) NodeDrain(
 	}
 	force, known := answer.DrainForces[r.Msg.Force]
 	if !known && r.Msg.Force != "" {
-		return nil, rpcerr.Invalidf("--force cannot be %q: choose stop, save or wait", r.Msg.Force)
+		return nil, rpcerr.Invalid(catalog.DrainForceInvalid.Err(r.Msg.Force))
 	}
 	s := m.DB.Clone()
 	res := &apipb.NodeDrainResponse{Node: cluster.NodeName(s, id), KnowsDeadlines: true}
@@ -35,16 +37,16 @@ func (h *API) NodeDrain(
 		return connect.NewResponse(res), hurryDrain(ctx, m, s, id, r.Msg)
 	}
 	for _, l := range cluster.DrainPlan(s, id, time.Now()) {
-		res.Plan = append(res.Plan, &apipb.DrainItem{Name: l.Name, Kind: l.Kind, How: l.How, To: cluster.NodeName(s, l.To), Why: l.Why})
+		why := l.CodedWhy.Or(l.Why)
+		res.Plan = append(res.Plan,
+			&apipb.DrainItem{Name: l.Name, Kind: l.Kind, How: l.How, To: cluster.NodeName(s, l.To), Why: why.String(), CodedWhy: messagepb.Of(why)})
 	}
 	m.AskMovers(ctx, id, res.Plan)
 	if r.Msg.Check {
 		return connect.NewResponse(res), nil
 	}
 	if stuck := unmovable(res.Plan); r.Msg.Force == "" && len(stuck) > 0 {
-		return nil, rpcerr.Refusedf(
-			"not all VMs and groups can move from %s, so nothing was changed: %s. With --force stop or --force save they are stopped or saved; "+
-				"with --force wait the drain begins and waits for them", res.Node, strings.Join(stuck, "; "))
+		return nil, rpcerr.Refused(catalog.DrainBlocked.Err(res.Node, message.Join(stuck, "; ")))
 	}
 	cmd := &pb.NodeDrain{Node: id, Force: force, Shutdown: r.Msg.Shutdown, Why: r.Msg.Why}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeDrain{NodeDrain: cmd}}); err != nil {
@@ -57,8 +59,7 @@ func (h *API) NodeDrain(
 func hurryDrain(ctx context.Context, m *member.Member, s *pb.State, node uint64, r *apipb.NodeDrainRequest) error {
 	force := answer.DrainForces[r.Force]
 	if force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED || r.Check || r.WithinMs < 0 {
-		return rpcerr.Invalidf("a deadline of %d ms with the force %q is invalid: give a positive time, stop or save, and no check",
-			r.WithinMs, r.Force)
+		return rpcerr.Invalid(catalog.DrainDeadlineInvalid.Err(r.WithinMs, r.Force))
 	}
 	deadline := cluster.DrainDeadline{Within: time.Duration(r.WithinMs) * time.Millisecond, Left: time.Duration(r.LeftMs) * time.Millisecond}
 	for _, c := range cluster.HurryDrain(s, node, force, deadline) {
@@ -86,10 +87,10 @@ func (h *API) nodeOrSelf(ctx context.Context, name string) (*member.Member, uint
 	return m, id, err
 }
 
-func unmovable(plan []*apipb.DrainItem) (out []string) {
+func unmovable(plan []*apipb.DrainItem) (out []message.Text) {
 	for _, l := range plan {
 		if l.How == cluster.LeaveNot {
-			out = append(out, l.Name+" ("+l.Why+")")
+			out = append(out, catalog.NameWithRemark.With(l.Name, l.CodedWhy.Text(l.Why)))
 		}
 	}
 	return out

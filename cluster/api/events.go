@@ -13,6 +13,7 @@ import (
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -53,7 +54,7 @@ func (h *API) Events(ctx context.Context, r *connect.Request[apipb.EventsRequest
 		case <-ctx.Done():
 			return nil
 		case <-m.Ctx.Done():
-			return connect.NewError(connect.CodeUnavailable, errors.New("clusterd is stopping: retry the command"))
+			return connect.NewError(connect.CodeUnavailable, catalog.ClusterdStopping.Err())
 		case <-next:
 		}
 	}
@@ -70,11 +71,11 @@ func (h *API) EventAdd(ctx context.Context, r *connect.Request[apipb.EventAddReq
 	}
 	text := r.Msg.Text
 	if text == "" || len(text) > maxNote || !utf8.ValidString(text) {
-		return nil, rpcerr.Invalidf("a note must have 1 to %d bytes of text, but this one has %d", maxNote, len(text))
+		return nil, rpcerr.Invalid(catalog.NoteLength.Err(maxNote, len(text)))
 	}
 	level := cmp.Or(r.Msg.Level, cluster.Info)
 	if !slices.Contains([]string{cluster.Info, cluster.Warning, cluster.Error}, level) {
-		return nil, rpcerr.Invalidf("the level of a note is %s, %s or %s, not %q", cluster.Info, cluster.Warning, cluster.Error, level)
+		return nil, rpcerr.Invalid(catalog.NoteLevel.Err(cluster.Info, cluster.Warning, cluster.Error, level))
 	}
 	if _, err := m.Propose(ctx, &pb.Command{
 		Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: "note", Subject: "administrator", Text: text}},

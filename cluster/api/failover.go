@@ -8,6 +8,7 @@ import (
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -31,8 +32,7 @@ func (h *API) FailoverList(
 		}
 	})
 	if r.Msg.Id != 0 && len(res.Failovers) == 0 {
-		return nil, rpcerr.NotFoundf("there is no failover %d: see `clusterctl failover list` for the latest ones, and `clusterctl events` for "+
-			"older ones", r.Msg.Id)
+		return nil, rpcerr.NotFound(catalog.NoSuchFailover.Err(r.Msg.Id))
 	}
 	return connect.NewResponse(res), nil
 }

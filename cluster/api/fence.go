@@ -16,6 +16,9 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/fence/power"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 )
 
@@ -109,7 +112,7 @@ func checkFenceOptions(ctx context.Context, p *pb.PowerSwitch) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Options)) {
 		if !slices.Contains(known, name) {
-			return rpcerr.Invalidf("%s has no option %q; it has %s", p.Agent, name, strings.Join(known, ", "))
+			return rpcerr.Invalid(catalog.NoSuchFenceOption.Err(p.Agent, name, message.ListOf(known, ", ")))
 		}
 	}
 	return nil
@@ -131,7 +134,7 @@ func (h *API) FenceTest(
 			return nil, err
 		}
 		if s.Nodes[id].Power == nil {
-			return nil, rpcerr.Refusedf("no fence agent is set for %s: see `clusterctl fence set`", name)
+			return nil, rpcerr.Refused(catalog.NoFenceAgent.Err(name))
 		}
 		req.Nodes = append(req.Nodes, id)
 	}
@@ -175,7 +178,7 @@ func (h *API) TestPower(
 	for i, id := range r.Msg.Nodes {
 		n := s.Nodes[id]
 		if n.GetPower() == nil {
-			return nil, rpcerr.Refusedf("no fence agent is set for node %d here", id)
+			return nil, rpcerr.Refused(catalog.NoFenceAgentHere.Err(id))
 		}
 		wg.Go(func() {
 			began := time.Now()
@@ -198,9 +201,10 @@ func (h *API) FenceNow(ctx context.Context, r *connect.Request[apipb.FenceNowReq
 	}
 	res := &apipb.FenceNowResponse{Node: r.Msg.Node}
 	if slices.Contains(m.Standing().Fatal(), id) {
-		return nil, rpcerr.Refusedf("without %s the cluster would have no quorum: see `clusterctl quorum show`", r.Msg.Node)
+		return nil, rpcerr.Refused(catalog.FenceWouldEndQuorum.Err(r.Msg.Node))
 	}
-	cut := &pb.PowerCut{Node: id, Reason: "an administrator fenced it"}
+	reason := catalog.FencedByAdministrator.With()
+	cut := &pb.PowerCut{Node: id, Reason: reason.String(), CodedReason: messagepb.Of(reason)}
 	m.DB.View(func(s *pb.State) { res.Agent, cut.Epoch = s.Nodes[id].GetPower().GetAgent(), s.Nodes[id].GetEpoch() })
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_PowerCut{PowerCut: cut}}); err != nil {
 		return nil, err

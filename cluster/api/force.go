@@ -2,13 +2,13 @@ package api
 
 import (
 	"context"
-	"errors"
 	"strings"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -24,20 +24,20 @@ func (h *API) QuorumForce(
 	switch {
 	case s.Cluster == nil:
 		return nil, connect.NewError(connect.CodeFailedPrecondition,
-			errors.New("this node has no copy of the database: force quorum on another node"))
+			catalog.ForceWithoutDatabase.Err())
 	case m.Standing().Stands() && m.Barrier(ctx) == nil:
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("the cluster has quorum: there is nothing to force"))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, catalog.ForceWithQuorum.Err())
 	}
 	reached, newer := m.Survivors(ctx)
 	if newer != "" {
-		return nil, rpcerr.Refusedf("%s is reachable and has a newer copy of the database than this node: force quorum there", newer)
+		return nil, rpcerr.Refused(catalog.NewerDatabaseElsewhere.Err(newer))
 	}
 	res := &apipb.QuorumForceResponse{ClusterName: s.Cluster.Name, Warnings: cluster.ForceWarnings(s, m.ID.NodeID, reached)}
 	if r.Msg.ClusterName == "" {
 		return connect.NewResponse(res), nil
 	}
 	if !strings.EqualFold(r.Msg.ClusterName, s.Cluster.Name) {
-		return nil, rpcerr.Invalidf("this is cluster %s, not %q: nothing was done", s.Cluster.Name, r.Msg.ClusterName)
+		return nil, rpcerr.Invalid(catalog.WrongClusterName.Err(s.Cluster.Name, r.Msg.ClusterName))
 	}
 	if err := h.Force(m); err != nil {
 		return nil, err

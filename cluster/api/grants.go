@@ -8,6 +8,7 @@ import (
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/choice"
 	"quorate/internal/rpcerr"
 )
@@ -18,21 +19,21 @@ const maxRequestedGrants = 1000
 // readGrants validates the grants of a request.
 func readGrants(typed []*apipb.GrantInfo) (grants []*pb.Grant, err error) {
 	if len(typed) > maxRequestedGrants {
-		return nil, rpcerr.Invalidf("the request has roles for %d tags: give the VMs a common tag", len(typed))
+		return nil, rpcerr.Invalid(catalog.TooManyTagsInRequest.Err(len(typed)))
 	}
 	words := append(slices.Clone(cluster.UserRoles), cluster.UserRoleWord(pb.UserRole_USER_ROLE_NONE))
 	for _, g := range typed {
 		word, err := choice.Of(g.Role, words)
 		if err != nil {
-			return nil, rpcerr.Invalidf("the role %w", err)
+			return nil, rpcerr.Invalid(catalog.RoleInvalid.Err(err))
 		}
 		tag := strings.TrimSpace(g.Tag)
 		if tag == "" && g.Tag != "" { // without a tag, the role would be for the whole cluster
-			return nil, rpcerr.Invalidf("the tag %q is blank: name a tag, or leave it out to give the role for the whole cluster", g.Tag)
+			return nil, rpcerr.Invalid(catalog.TagBlank.Err(g.Tag))
 		}
 		if tag != "" {
 			if err := cluster.CheckTags(tag); err != nil {
-				return nil, rpcerr.Invalidf("%w", err)
+				return nil, rpcerr.Invalid(err)
 			}
 		}
 		grants = append(grants, &pb.Grant{Role: pb.UserRole(slices.Index(words, word)), Tag: tag})

@@ -14,6 +14,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -22,7 +23,7 @@ const growTimeout = 30 * time.Second
 
 // noVolume returns the error for an unknown volume.
 func noVolume(name string) error {
-	return rpcerr.NotFoundf("there is no volume %q: see `clusterctl csv list`", name)
+	return rpcerr.NotFound(catalog.NoSuchVolume.Err(name))
 }
 
 // CsvGrow implements the service. Every node rescans the LUN first, because a node that still sees the old
@@ -43,7 +44,7 @@ func (h *API) CsvGrow(ctx context.Context, r *connect.Request[apipb.CsvGrowReque
 		return nil, noVolume(r.Msg.Volume)
 	}
 	if v.Directory != "" {
-		return nil, rpcerr.Refusedf("%s is in %s: enlarge that file system with its own tools; Quorate then notices it", v.Name, v.Directory)
+		return nil, rpcerr.Refused(catalog.GrowOfDirectory.Err(v.Name, v.Directory))
 	}
 	if err := m.DB.Allowed(&pb.Command{Kind: &pb.Command_VolumeGrown{VolumeGrown: &pb.VolumeGrown{Name: v.Name}}}); err != nil {
 		return nil, err
@@ -68,8 +69,7 @@ func (h *API) CsvGrow(ctx context.Context, r *connect.Request[apipb.CsvGrowReque
 		if err != nil {
 			res.Unasked = append(res.Unasked, n.Name)
 		} else if seen.LunSize < lun.LunSize {
-			return nil, rpcerr.Refusedf("%s sees %d bytes of the LUN of %s, but %s sees %d: first make the SAN present the full size to every node",
-				n.Name, seen.LunSize, v.Name, cluster.NodeName(s, v.Coordinator), lun.LunSize)
+			return nil, rpcerr.Refused(catalog.LUNSizesDiffer.Err(n.Name, seen.LunSize, v.Name, cluster.NodeName(s, v.Coordinator), lun.LunSize))
 		}
 	}
 	grown, err := callOn(ctx, h, v.Coordinator, nodeService.GrowVolume, &apipb.GrowVolumeRequest{Volume: v.Name})

@@ -16,6 +16,7 @@ import (
 	"quorate/cluster/peer"
 	"quorate/cluster/replica"
 	"quorate/internal/bounded"
+	"quorate/internal/catalog"
 	"quorate/internal/limit"
 	"quorate/internal/rpcerr"
 )
@@ -42,7 +43,7 @@ func (h *API) Services() http.Handler {
 
 // ErrUnjoined is the error of most requests on a node that is not in a cluster.
 var ErrUnjoined = connect.NewError(connect.CodeFailedPrecondition,
-	errors.New("this node is not in a cluster: create one with `clusterctl create`, or add the node with `clusterctl node add` on a member"))
+	catalog.NotInACluster.Err())
 
 // member returns this node's running membership, or an error that explains why there is none.
 func (h *API) member() (*member.Member, error) {
@@ -94,7 +95,7 @@ func withErrorCode(err error) error {
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		if step, wrapped := strings.CutSuffix(err.Error(), ": "+context.DeadlineExceeded.Error()); wrapped {
-			err = errors.New(step + ": timed out")
+			err = catalog.TimedOut.Err(step)
 		}
 		return connect.NewError(connect.CodeDeadlineExceeded, err)
 	}

@@ -11,6 +11,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -36,5 +37,5 @@ func checkNoded(d *apipb.NodeDescription) error {
 	if d.KeeperFault == "" || d.Joined {
 		return nil
 	}
-	return rpcerr.Refusedf("server %s cannot be a node, and nothing was changed: %s", d.Name, d.KeeperFault)
+	return rpcerr.Refused(catalog.ServerUnfit.Err(d.Name, d.KeeperFault))
 }

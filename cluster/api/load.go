@@ -2,13 +2,13 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
+	"quorate/internal/catalog"
 )
 
 // Load implements the service.
@@ -19,7 +19,7 @@ func (h *API) Load(_ context.Context, r *connect.Request[apipb.LoadRequest]) (*c
 	}
 	l, known := m.Meter.Load()
 	if !known {
-		return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s has only just started measuring its load", m.Server.Opt.Name))
+		return nil, connect.NewError(connect.CodeUnavailable, catalog.LoadJustStarted.Err(m.Server.Opt.Name))
 	}
 	res := answer.Load(l)
 	if r.Msg.Traffic {

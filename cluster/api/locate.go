@@ -2,13 +2,13 @@ package api
 
 import (
 	"context"
-	"fmt"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 )
 
 // location says where a VM can be changed: by this node in the VM's directory, or by the node that owns the
@@ -39,5 +39,5 @@ func locate(ctx context.Context, m *member.Member, name string) (at location, er
 }
 
 func errJustMoved(name string) error {
-	return connect.NewError(connect.CodeAborted, fmt.Errorf("%s has just moved to another node: run the command again", name))
+	return connect.NewError(connect.CodeAborted, catalog.VMMovedRunAgain.Err(name))
 }

@@ -15,6 +15,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/resources/media"
 )
 
@@ -88,7 +89,7 @@ func (h *API) MediaAdd(
 		return nil, err
 	}
 	if !s.Receive() {
-		return nil, errors.Join(s.Err(), errors.New("nothing was sent"))
+		return nil, errors.Join(s.Err(), catalog.NothingSent.Err())
 	}
 	start := s.Msg().Start
 	place, up, err := m.BeginMedium(start)
@@ -139,7 +140,7 @@ func receiveMedium(s *connect.ClientStream[apipb.MediaAddRequest], up *media.Upl
 			return end, nil
 		}
 		if !s.Receive() {
-			return nil, errors.Join(s.Err(), errors.New("the upload ended before the image was complete, and was discarded"))
+			return nil, errors.Join(s.Err(), catalog.UploadIncomplete.Err())
 		}
 	}
 }

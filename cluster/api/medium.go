@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 
 	"connectrpc.com/connect"
@@ -11,6 +10,8 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 )
 
@@ -41,13 +42,17 @@ func (h *API) VmMedium(ctx context.Context, r *connect.Request[apipb.VmMediumReq
 		iso, err = m.MediumFor(r.Msg.Iso, root)
 		code := connect.CodeOf(err)
 		if err != nil && (code == connect.CodeUnknown || code == connect.CodeNotFound && filepath.IsAbs(r.Msg.Iso)) {
-			err = rpcerr.Refusedf("%s cannot be used as an ISO image on %s, the node of %s: %w", r.Msg.Iso, m.Server.Opt.Name, name, err)
+			err = rpcerr.Refused(catalog.ISOUnusable.Err(r.Msg.Iso, m.Server.Opt.Name, name, err))
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: name, Detail: "for its CD drive"}
+	detail := catalog.TaskForCdDrive.With()
+	task := &pb.TaskBegin{
+		Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: name, Detail: detail.String(),
+		CodedDetail: messagepb.Of(detail),
+	}
 	if iso != "" && agent.IsBelow(at.folder, iso) { // a storage move would remove the file
 		task.Operation = pb.Operation_OPERATION_DISK_CHANGE
 	}
@@ -72,9 +77,9 @@ func mediumMayChange(s *pb.State, name string) error {
 	g := s.Groups[name]
 	switch {
 	case g != nil && g.Type != cluster.TypeVM:
-		return fmt.Errorf("%s is not a VM, and has no CD drive", name)
+		return catalog.CdDriveNeedsVM.Err(name)
 	case g.GetSaved() != nil || g.GetSaving() != nil:
-		return fmt.Errorf("%s is saved, and will resume with the ISO image that is in its drive: start it first", name)
+		return catalog.CdOfSavedVM.Err(name)
 	}
 	return nil
 }

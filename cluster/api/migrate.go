@@ -7,8 +7,8 @@ import (
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 )
 
 // LiveMigrate implements the service. It starts a migration and streams its progress.
@@ -23,7 +23,7 @@ func (h *API) LiveMigrate(
 		return err
 	}
 	if m.IsRole(r.Msg.Vm) {
-		return rpcerr.Refusedf("%s is a group of resources: move it with `clusterctl group move %s`", r.Msg.Vm, shell.Quote(r.Msg.Vm))
+		return rpcerr.Refused(catalog.MigrationOfGroup.Err(r.Msg.Vm))
 	}
 	to, from, err := m.MoveTarget(r.Msg.Vm, r.Msg.To)
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/migration"
 )
 
@@ -50,7 +52,7 @@ func (h *API) MigrationList(
 			default:
 				up = member.Waiting(s, q)
 				if up.Waits == "" {
-					up.Phase, up.Note = migration.PhasePrepare.String(), silent[q.Migration.From]
+					up.Phase, up.Note, up.CodedNote = migration.PhasePrepare.String(), silent[q.Migration.From], nil
 				}
 			}
 			res.Moves = append(res.Moves, up)
@@ -81,8 +83,12 @@ func (h *API) MigrationCancel(
 	if err != nil {
 		return nil, err
 	}
+	reason := catalog.RequestedByAdministrator.With()
 	cmd := &pb.Command{
-		Kind: &pb.Command_MigrationCancel{MigrationCancel: &pb.MigrationCancel{Group: r.Msg.Vm, Reason: "requested by an administrator"}},
+		Kind: &pb.Command_MigrationCancel{MigrationCancel: &pb.MigrationCancel{
+			Group: r.Msg.Vm, Reason: reason.String(),
+			CodedReason: messagepb.Of(reason),
+		}},
 	}
 	if _, err := m.Propose(ctx, cmd); err != nil {
 		return nil, err

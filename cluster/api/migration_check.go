@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 
 	"connectrpc.com/connect"
 
@@ -10,6 +9,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/migration"
 )
@@ -57,11 +57,11 @@ func (h *API) CheckMove(
 	}
 	mc := m.Machine(r.Msg.Vm)
 	if mc == nil {
-		return nil, rpcerr.Refusedf("%s is not running on %s", r.Msg.Vm, m.Server.Opt.Name)
+		return nil, rpcerr.Refused(catalog.NotRunningOnNode.Err(r.Msg.Vm, m.Server.Opt.Name))
 	}
 	res := &apipb.MigrationCheckResponse{Vm: r.Msg.Vm, From: m.Server.Opt.Name, To: r.Msg.To, ExpectedMs: -1}
 	if to == m.ID.NodeID {
-		res.Findings = append(res.Findings, member.Finding(migration.Fault, "machine", fmt.Sprintf("%s is already on %s", r.Msg.Vm, r.Msg.To)))
+		res.Findings = append(res.Findings, member.CodedFinding(migration.Fault, "machine", catalog.AlreadyOnNode.With(r.Msg.Vm, r.Msg.To)))
 		return connect.NewResponse(res), nil
 	}
 	if r.Msg.FactsAlone {

@@ -22,6 +22,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/disk/iscsi"
 	"quorate/disk/san"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -110,7 +111,7 @@ func (h *API) Enroll(_ context.Context, r *connect.Request[apipb.EnrollRequest])
 			return nil, err
 		}
 		if len(list) == 0 {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("this node has no address: configure its network first"))
+			return nil, connect.NewError(connect.CodeFailedPrecondition, catalog.NodeWithoutAddress.Err())
 		}
 		addr = list[0].Host
 	}

@@ -15,6 +15,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/notifier"
 	"quorate/cluster/notify"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -22,7 +23,7 @@ import (
 const notifyTestTimeout = 45 * time.Second
 
 func noTarget(name string) error {
-	return rpcerr.NotFoundf("there is no target %q: see `clusterctl notify list`", name)
+	return rpcerr.NotFound(catalog.NoSuchNotifyTarget.Err(name))
 }
 
 // NotifyList implements the service.

@@ -10,6 +10,9 @@ import (
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 )
 
@@ -47,7 +50,7 @@ func (h *API) RuleSet(ctx context.Context, r *connect.Request[apipb.RuleSetReque
 	case "together":
 		a.Kind = pb.AffinityKind_AFFINITY_KIND_TOGETHER
 	default:
-		return nil, rpcerr.Invalidf("a rule cannot be %q: choose apart or together", rule.GetKind())
+		return nil, rpcerr.Invalid(catalog.RuleKindInvalid.Err(rule.GetKind()))
 	}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: a}}}); err != nil {
 		return nil, err
@@ -85,12 +88,18 @@ func (h *API) Explain(ctx context.Context, r *connect.Request[apipb.ExplainReque
 	s := m.DB.Clone()
 	g := s.Groups[r.Msg.Group]
 	if g == nil {
-		return nil, rpcerr.NotFoundf("%q is not a highly available VM: see `clusterctl vm list`", r.Msg.Group)
+		return nil, rpcerr.NotFound(catalog.NotHighlyAvailable.Err(r.Msg.Group))
 	}
 	p := cluster.ExplainGroup(s, g, time.Now())
-	res := &apipb.ExplainResponse{Group: answer.Group(s, g), Best: p.Name, Why: p.Why, Notes: cluster.Notes(s, g, time.Now())}
+	why := p.CodedWhy.Or(p.Why)
+	notes := cluster.CodedNotes(s, g, time.Now())
+	res := &apipb.ExplainResponse{
+		Group: answer.Group(s, g), Best: p.Name, Why: why.String(), CodedWhy: messagepb.Of(why),
+		Notes: message.Strings(notes), CodedNotes: messagepb.AllOf(notes),
+	}
 	for _, n := range p.Rejected {
-		res.Nodes = append(res.Nodes, &apipb.NodeVerdict{Node: n.Node, Why: n.Why})
+		why := n.CodedWhy.Or(n.Why)
+		res.Nodes = append(res.Nodes, &apipb.NodeVerdict{Node: n.Node, Why: why.String(), CodedWhy: messagepb.Of(why)})
 	}
 	return connect.NewResponse(res), nil
 }
@@ -117,11 +126,14 @@ func (h *API) Plan(ctx context.Context, r *connect.Request[apipb.PlanRequest]) (
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	res := &apipb.PlanResponse{Quorum: m.QuorumWithout(s, lost)}
+	quorum := m.CodedQuorumWithout(s, lost)
+	res := &apipb.PlanResponse{Quorum: quorum.String(), CodedQuorum: messagepb.Of(quorum)}
 	for _, l := range plan {
+		why := l.CodedWhy.Or(l.Why)
 		item := &apipb.PlanItem{
-			Name: l.Group, Kind: "machine", From: cluster.NodeName(s, l.From), To: cluster.NodeName(s, l.To), Why: l.Why,
-			Off: !l.Starts && l.Volume == "",
+			Name: l.Group, Kind: "machine", From: cluster.NodeName(s, l.From), To: cluster.NodeName(s, l.To), Why: why.String(),
+			CodedWhy: messagepb.Of(why),
+			Off:      !l.Starts && l.Volume == "",
 		}
 		switch {
 		case l.Volume != "":

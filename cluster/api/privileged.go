@@ -2,8 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -12,6 +10,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources"
 )
@@ -64,7 +63,7 @@ func (h *API) harmlessResource(ctx context.Context, r *apipb.ResourceSetRequest)
 	if !r.Add && r.Type == "" {
 		have := m.ResourcesOf(r.Group, r.Name)
 		if len(have) == 0 {
-			return rpcerr.NotFoundf("%s has no resource %q", r.Group, r.Name)
+			return rpcerr.NotFound(catalog.GroupLacksResource.Err(r.Group, r.Name))
 		}
 		r.Type = have[0].Type
 	}
@@ -79,12 +78,9 @@ func (h *API) harmlessResource(ctx context.Context, r *apipb.ResourceSetRequest)
 		return nil
 	}
 	if r.Add {
-		return connect.NewError(connect.CodePermissionDenied, fmt.Errorf(
-			"a resource of type %s runs programs as root, so only root on a node can add one: run `clusterctl resource add` there", r.Type))
+		return connect.NewError(connect.CodePermissionDenied, catalog.ResourceAddNeedsRoot.Err(r.Type))
 	}
-	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf(
-		"a resource of type %s runs programs as root, so only root on a node can change its settings: run `clusterctl resource set` there. "+
-			"From here, you can set its dependencies, checks and restarts", r.Type))
+	return connect.NewError(connect.CodePermissionDenied, catalog.ResourceChangeNeedsRoot.Err(r.Type))
 }
 
 // harmlessRemoval refuses the removal of a disk after which a share would export a directory of the server.
@@ -116,7 +112,5 @@ func (h *API) harmlessFence(r *apipb.FenceSetRequest) error {
 	if r.Agent == "" || r.Agent == agent && len(r.Options) == 0 {
 		return nil
 	}
-	return connect.NewError(connect.CodePermissionDenied, errors.New(
-		"the nodes run fence agents as root, so only root on a node can choose the agent and its options: run `clusterctl fence set` there. "+
-			"From here, you can set when the chosen agent is used"))
+	return connect.NewError(connect.CodePermissionDenied, catalog.FenceAgentNeedsRoot.Err())
 }

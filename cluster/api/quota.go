@@ -12,6 +12,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/quota"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources"
 )
@@ -59,7 +60,7 @@ func (q quotaService) QuotaSet(ctx context.Context, r *connect.Request[apipb.Quo
 		}
 		now := quotaInfos(quota.List(ctx, m, func(tag string) bool { return resources.SameLabel(tag, set.Tag) }))
 		if len(now) == 0 {
-			return nil, rpcerr.Refusedf("the quota of the tag %q was removed meanwhile: set it again", set.Tag)
+			return nil, rpcerr.Refused(catalog.QuotaRemovedMeanwhile.Err(set.Tag))
 		}
 		return now[0], nil
 	})
@@ -67,7 +68,7 @@ func (q quotaService) QuotaSet(ctx context.Context, r *connect.Request[apipb.Quo
 
 func quotaOf(r *apipb.QuotaSetRequest) (*pb.Quota, error) {
 	if min(r.GetMemoryMib(), r.GetCpus(), r.GetDisk()) < 0 {
-		return nil, rpcerr.Invalidf("a limit of %d is negative: use 0 for no limit", min(r.GetMemoryMib(), r.GetCpus(), r.GetDisk()))
+		return nil, rpcerr.Invalid(catalog.LimitNegative.Err(min(r.GetMemoryMib(), r.GetCpus(), r.GetDisk())))
 	}
 	set := &pb.Quota{Tag: strings.TrimSpace(r.Tag), MemoryMib: r.MemoryMib, Cpus: r.Cpus, Disk: r.Disk}
 	if r.Priority != nil {

@@ -10,13 +10,14 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/reach"
 	"quorate/cluster/survey"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
 // Reach implements the service.
 func (h *API) Reach(ctx context.Context, r *connect.Request[apipb.ReachRequest]) (*connect.Response[apipb.ReachResponse], error) {
 	if len(r.Msg.Addresses) > reach.MaxAddresses {
-		return nil, rpcerr.Invalidf("%d addresses were given, but at most %d are allowed at once", len(r.Msg.Addresses), reach.MaxAddresses)
+		return nil, rpcerr.Invalid(catalog.TooManyAddresses.Err(len(r.Msg.Addresses), reach.MaxAddresses))
 	}
 	m := h.current()
 	out := make([]*apipb.Reached, len(r.Msg.Addresses))
@@ -45,7 +46,7 @@ func (h *API) Reach(ctx context.Context, r *connect.Request[apipb.ReachRequest])
 // Survey implements the service.
 func (h *API) Survey(ctx context.Context, r *connect.Request[apipb.SurveyRequest]) (*connect.Response[apipb.SurveyResponse], error) {
 	if len(r.Msg.Hosts) > survey.MaxHosts {
-		return nil, rpcerr.Invalidf("%d names were given, but at most %d are allowed at once", len(r.Msg.Hosts), survey.MaxHosts)
+		return nil, rpcerr.Invalid(catalog.TooManyHostNames.Err(len(r.Msg.Hosts), survey.MaxHosts))
 	}
 	res := survey.Take(ctx, r.Msg)
 	res.Qemu = survey.QEMU(ctx, h.Opt.QEMU)

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"strconv"
 
@@ -10,6 +9,7 @@ import (
 
 	"quorate/cluster/peer"
 	"quorate/cluster/trust"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -28,9 +28,7 @@ func (h *API) openEnrolment(ctx context.Context, spec string) (*peer.Node, error
 			return nil, err
 		}
 		if key == nil {
-			return nil, rpcerr.Invalidf(
-				"%q is a host name, and there is no shared key in %s: use the line that `clusterctl node enroll` prints on that node",
-				spec, h.Opt.EnrollKeyPath())
+			return nil, rpcerr.Invalid(catalog.HostNameWithoutKey.Err(spec, h.Opt.EnrollKeyPath()))
 		}
 		line.Secret = key
 		if _, _, err := net.SplitHostPort(spec); err != nil {
@@ -40,7 +38,7 @@ func (h *API) openEnrolment(ctx context.Context, spec string) (*peer.Node, error
 	}
 	r, err := peer.Open(ctx, line)
 	if err != nil {
-		return nil, fmt.Errorf("node %s at %s: %w", line.Name, line.Address, err)
+		return nil, catalog.NodeAtAddressWithCause.Err(line.Name, line.Address, err)
 	}
 	return r, nil
 }

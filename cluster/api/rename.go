@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
@@ -15,6 +14,8 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/protect"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
@@ -31,7 +32,7 @@ func (h *API) VmRename(ctx context.Context, r *connect.Request[apipb.VmRenameReq
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	if name == next {
-		return nil, rpcerr.Invalidf("the VM is already named %s", name)
+		return nil, rpcerr.Invalid(catalog.AlreadyNamed.Err(name))
 	}
 	// Check before the claim too, because the claim interrupts a backup.
 	if err := m.Claims.Refusal(ctx, pb.Operation_OPERATION_RENAME, name); err != nil {
@@ -41,9 +42,17 @@ func (h *API) VmRename(ctx context.Context, r *connect.Request[apipb.VmRenameReq
 	if err != nil {
 		return nil, err
 	}
-	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RENAME, Machine: name, NewName: next, Detail: "to " + next}
+	detail := catalog.TaskToPeer.With(next)
+	task := &pb.TaskBegin{
+		Operation: pb.Operation_OPERATION_RENAME, Machine: name, NewName: next, Detail: detail.String(),
+		CodedDetail: messagepb.Of(detail),
+	}
 	if done && !m.Known(name) { // only the settings file remains to be updated, and the VM may already be running
-		task = &pb.TaskBegin{Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: next, Detail: "for its new name"}
+		detail := catalog.TaskForNewName.With()
+		task = &pb.TaskBegin{
+			Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: next, Detail: detail.String(),
+			CodedDetail: messagepb.Of(detail),
+		}
 	}
 	return claimed(ctx, m, r, task, h.renameVM)
 }
@@ -73,7 +82,7 @@ func (h *API) renameVM(ctx context.Context, m *member.Member, r *connect.Request
 		if replica.IsRefused(err) && vm.Rename(to, folder) == nil {
 			return nil, errors.Join(err, vm.EndRename(folder, next))
 		} else if err != nil {
-			return nil, fmt.Errorf("the directory is now %s, but the cluster still has the name %s: repeat the command: %w", to, name, err)
+			return nil, catalog.RenamedDirectoryOnly.Err(to, name, err)
 		}
 	}
 	if err := vm.EndRename(to, name); err != nil {
@@ -95,7 +104,7 @@ func (h *API) checkRename(ctx context.Context, m *member.Member, name, next stri
 	}
 	m.DB.View(func(s *pb.State) {
 		if err = cluster.Has(s, cluster.MachineFormat); err == nil && s.Groups[next] != nil {
-			err = fmt.Errorf("there is already a VM or group %s: choose another name", next)
+			err = catalog.NameOfVMOrGroupTaken.Err(next)
 		}
 	})
 	if err != nil {
@@ -106,7 +115,7 @@ func (h *API) checkRename(ctx context.Context, m *member.Member, name, next stri
 	}
 	m.DB.View(func(s *pb.State) { err = cmp.Or(cluster.KeepsName(s, name), cluster.KeepsName(s, next)) })
 	if path, user := m.UsedByOthers(name, m.Folder(volume, name)); err == nil && path != "" {
-		err = fmt.Errorf("%s uses %s, whose path would change: give it a file of its own first", user, path)
+		err = catalog.RenameChangesUsedPath.Err(user, path)
 	}
 	if err != nil {
 		return "", false, connect.NewError(connect.CodeFailedPrecondition, err)

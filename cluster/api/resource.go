@@ -2,8 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"strings"
 	"time"
 
@@ -16,8 +14,10 @@ import (
 	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/resources"
 	"quorate/resources/name"
 )
@@ -61,14 +61,14 @@ func (h *API) GroupMove(
 	}
 	if r.Msg.Name == cluster.ClusterGroup {
 		return nil, connect.NewError(connect.CodeFailedPrecondition,
-			errors.New("the cluster places its own address: to move it off a node, run `clusterctl node drain NODE`"))
+			catalog.ClusterAddressNotMovable.Err())
 	}
 	to, _, err := m.MoveTarget(r.Msg.Name, r.Msg.To)
 	if err != nil {
 		return nil, err
 	}
 	if !m.IsRole(r.Msg.Name) {
-		return nil, rpcerr.Refusedf("%s is a VM: move it with `clusterctl live-migrate %s`", r.Msg.Name, shell.Quote(r.Msg.Name))
+		return nil, rpcerr.Refused(catalog.GroupMoveOfVM.Err(r.Msg.Name))
 	}
 	if _, err := m.Propose(ctx, &pb.Command{
 		Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: r.Msg.Name, To: to}},
@@ -79,12 +79,11 @@ func (h *API) GroupMove(
 		g := s.Groups[r.Msg.Name]
 		switch {
 		case g == nil:
-			return false, rpcerr.NotFoundf("%s was removed in the meantime", r.Msg.Name)
+			return false, rpcerr.NotFound(catalog.RemovedMeanwhile.Err(r.Msg.Name))
 		case g.Migration != nil:
 			return false, nil
 		case g.Owner != to:
-			return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was not moved, and is on %s: see `clusterctl events`",
-				g.Name, cluster.NodeName(s, g.Owner)))
+			return false, connect.NewError(connect.CodeAborted, catalog.GroupWasNotMoved.Err(g.Name, cluster.NodeName(s, g.Owner)))
 		}
 		return provisioner.StartedHere(s, g)
 	})
@@ -104,21 +103,21 @@ func (h *API) ResourceSet(
 		return nil, err
 	}
 	if err := m.ReadResource(r.Msg); err != nil {
-		return nil, rpcerr.Invalidf("%s: %w", r.Msg.Name, err)
+		return nil, rpcerr.Invalid(catalog.WithCause.Err(r.Msg.Name, err))
 	}
 	if err := m.ForAHost(r.Msg.Settings["ip"]); err != nil {
 		return nil, err
 	}
 	set := resourceSet(r.Msg)
 	if _, _, _, err := name.ParseKey(r.Msg.Settings["key"]); err != nil && r.Msg.Type == resources.TypeName {
-		return nil, rpcerr.Invalidf("%s: %w", r.Msg.Name, err)
+		return nil, rpcerr.Invalid(catalog.WithCause.Err(r.Msg.Name, err))
 	}
 	if err := m.CheckAgent(ctx, set); err != nil {
-		return nil, rpcerr.Invalidf("%s: %w", r.Msg.Name, err)
+		return nil, rpcerr.Invalid(catalog.WithCause.Err(r.Msg.Name, err))
 	}
-	notes, err := m.CheckUnit(ctx, set)
+	notes, err := m.CodedCheckUnit(ctx, set)
 	if err != nil {
-		return nil, rpcerr.Refusedf("%s: %w", r.Msg.Name, err)
+		return nil, rpcerr.Refused(catalog.WithCause.Err(r.Msg.Name, err))
 	}
 	if size, err := resources.DiskSize(r.Msg.Settings["size"]); err == nil {
 		if err := m.DiskSizeCheck(r.Msg.Settings["volume"])(size); err != nil {
@@ -144,15 +143,15 @@ func (h *API) ResourceSet(
 		}
 	}
 	g, err := m.GroupInfo(r.Msg.Group)
-	return connect.NewResponse(&apipb.ResourceSetResponse{Group: g, Notes: notes}), err
+	return connect.NewResponse(&apipb.ResourceSetResponse{Group: g, Notes: message.Strings(notes), CodedNotes: messagepb.AllOf(notes)}), err
 }
 
 // withNotes appends to an error the notes about checks that could not be made.
-func withNotes(err error, notes []string) error {
+func withNotes(err error, notes []message.Text) error {
 	if len(notes) == 0 {
 		return err
 	}
-	return connect.NewError(connect.CodeOf(err), fmt.Errorf("%w; %s", agent.Plain(err), strings.Join(notes, "; ")))
+	return connect.NewError(connect.CodeOf(err), catalog.TwoClauses.Err(agent.Plain(err), message.Join(notes, "; ")))
 }
 
 // resourceSet converts a request into its command.

@@ -20,6 +20,7 @@ import (
 	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
 	"quorate/resources"
@@ -56,7 +57,7 @@ func (h *API) ClusterRestore(
 	m, err := h.member()
 	if err != nil && h.current() == nil {
 		return connect.NewError(connect.CodeFailedPrecondition,
-			errors.New("this server is not in a cluster: name the nodes of the new one with --node"))
+			catalog.RestoreNeedsNodes.Err())
 	} else if err != nil {
 		return err
 	}
@@ -89,8 +90,7 @@ func (h *API) ClusterRestore(
 		end += ", except for the access that is named above"
 	}
 	if restore.failed > 0 {
-		return rpcerr.Refusedf("%d steps failed, as shown above: solve the problems, and repeat the command, which restores only what "+
-			"is missing", restore.failed)
+		return rpcerr.Refused(catalog.RestoreStepsFailed.Err(restore.failed))
 	}
 	return tell(&apipb.Progress{Step: "done", Detail: end, Done: true})
 }
@@ -139,7 +139,7 @@ func (r *restoring) report(step, what string, err error) {
 	r.failed++
 	var c *connect.Error
 	if errors.As(err, &c) {
-		err = errors.New(c.Message())
+		err = rpcerr.TextOf(c).Err()
 	}
 	r.tell.Warn(step, "%s: %v", what, err)
 }
@@ -241,7 +241,7 @@ func (r *restoring) resource(ctx context.Context, group string, res *pb.Resource
 		end, err = r.m.AddDisk(ctx, set, r.force)
 	default:
 		if _, err = os.Stat(r.m.ImageOf(group, res)); err != nil {
-			err = fmt.Errorf("its image is gone: %w", err)
+			err = catalog.ImageGone.Err(err)
 		}
 	}
 	if err != nil {

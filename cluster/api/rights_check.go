@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -19,6 +18,8 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/names"
 	"quorate/cluster/names/namespb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 	"quorate/resources/vm"
 )
@@ -32,16 +33,19 @@ type tagChecker struct {
 }
 
 // tagRefusalError is a refusal by a tagChecker.
-type tagRefusalError string
+type tagRefusalError struct{ text message.Text }
 
-func (e tagRefusalError) Error() string { return string(e) }
+func (e tagRefusalError) Error() string { return e.text.String() }
 
-func refuseByTag(code connect.Code, format string, args ...any) error {
-	return connect.NewError(code, tagRefusalError(fmt.Sprintf(format, args...)))
+// CodedText implements message.Coded.
+func (e tagRefusalError) CodedText() message.Text { return e.text }
+
+func refuseByTag(code connect.Code, text message.Text) error {
+	return connect.NewError(code, tagRefusalError{text})
 }
 
-func needsClusterRole(what string) error {
-	return refuseByTag(connect.CodePermissionDenied, "%s needs a role for the whole cluster: ask an administrator of the cluster", what)
+func needsClusterRole(what message.Text) error {
+	return refuseByTag(connect.CodePermissionDenied, catalog.NeedsClusterRole.With(what))
 }
 
 // admit checks a request against the current database, because the VM may just have been handed over through another node. Readers
@@ -154,10 +158,9 @@ func (c *tagChecker) checkRole(name string, each [][]string, needed access.Role)
 	for _, tags := range each {
 		switch role := c.caller.RoleFor(tags); {
 		case !role.Includes(access.Reader):
-			return refuseByTag(connect.CodeNotFound, "there is no VM %q with one of your tags: see `clusterctl vm list`", name)
+			return refuseByTag(connect.CodeNotFound, catalog.NoSuchVMWithTag.With(name))
 		case !role.Includes(needed):
-			return refuseByTag(connect.CodePermissionDenied, "this needs the role %s for a tag of %q: ask an administrator of the cluster",
-				needed.Word(), name)
+			return refuseByTag(connect.CodePermissionDenied, catalog.NeedsRoleForTag.With(needed.Word(), name))
 		}
 	}
 	return nil
@@ -201,15 +204,14 @@ func (c *tagChecker) checkFreeName(ctx context.Context, typed string) error {
 	})
 	name = c.m.MachineNamed(ctx, name)
 	if each := tagsOf(ctx, c.m, name); replicated || len(each) > 0 && c.checkRole(name, each, access.Administrator) != nil {
-		return refuseByTag(connect.CodeFailedPrecondition, "the name %q is in use: choose another", typed)
+		return refuseByTag(connect.CodeFailedPrecondition, catalog.NameInUse.With(typed))
 	}
 	return nil
 }
 
 func (c *tagChecker) checkCreate(ctx context.Context, r *apipb.VmCreateRequest) error {
 	if r.Image != "" {
-		return refuseByTag(connect.CodePermissionDenied,
-			"a disk image needs a role for the whole cluster: install from an ISO image, or clone a template that has your tag")
+		return refuseByTag(connect.CodePermissionDenied, catalog.DiskImageNeedsClusterRole.With())
 	}
 	return cmp.Or(c.checkTags(nil, r.Hardware.GetTags()), c.checkFreeName(ctx, r.Name), c.checkISO(r.Iso),
 		c.checkISO(r.Hardware.GetDrivers()))
@@ -220,7 +222,7 @@ func (c *tagChecker) checkChange(ctx context.Context, r *apipb.VmChangeRequest) 
 		return err
 	}
 	if r.GetAddDisk().GetPath() != "" {
-		return needsClusterRole("adding an existing file as a disk")
+		return needsClusterRole(catalog.AddingExistingFile.With())
 	}
 	if tags := r.GetSet().GetTags(); tags != nil {
 		for _, before := range tagsOf(ctx, c.m, r.Name) {
@@ -242,7 +244,7 @@ func (c *tagChecker) checkTags(before, after []string) error {
 	for _, tag := range slices.Concat(before, after) {
 		one := []string{tag}
 		if tag != "" && cluster.HasTag(before, one) != cluster.HasTag(after, one) && len(c.caller.AdministeredAmong(one)) == 0 {
-			return needsClusterRole(fmt.Sprintf("adding or removing the tag %q", tag))
+			return needsClusterRole(catalog.ChangingTag.With(tag))
 		}
 	}
 	if len(c.caller.AdministeredAmong(after)) == 0 {
@@ -250,8 +252,7 @@ func (c *tagChecker) checkTags(before, after []string) error {
 		for _, g := range c.caller.Grants.All() {
 			own = append(own, g.Tag)
 		}
-		return refuseByTag(connect.CodePermissionDenied, "the VM must have a tag for which you are an administrator: %s",
-			strings.Join(c.caller.AdministeredAmong(own), ", "))
+		return refuseByTag(connect.CodePermissionDenied, catalog.VMNeedsOwnTag.With(message.ListOf(c.caller.AdministeredAmong(own), ", ")))
 	}
 	return nil
 }
@@ -265,7 +266,7 @@ func (c *tagChecker) checkISO(named string) error {
 		return m.Path != named && !resources.SameLabel(m.Name, named)
 	})
 	if len(meant) == 0 || slices.ContainsFunc(meant, func(m *apipb.MediumInfo) bool { return m.Kind != "iso" }) {
-		return refuseByTag(connect.CodePermissionDenied, "%q is not an uploaded ISO image: see `clusterctl media list`", named)
+		return refuseByTag(connect.CodePermissionDenied, catalog.NotAnUploadedISO.With(named))
 	}
 	return nil
 }
@@ -277,7 +278,7 @@ func (c *tagChecker) checkTask(ctx context.Context, id uint64) error {
 	info, _, err := findTask(c.m, id)
 	switch {
 	case err != nil, !currentView(c.m, c.caller).Shows(info):
-		return refuseByTag(connect.CodeNotFound, "there is no task %d: see `clusterctl task list`", id)
+		return refuseByTag(connect.CodeNotFound, catalog.NoSuchTask.With(id))
 	case c.needed == access.Reader, info.By == c.caller.User:
 		return nil
 	}

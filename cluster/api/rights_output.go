@@ -8,6 +8,7 @@ import (
 
 	"quorate/cluster/access"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 )
 
 // checkGuestOutput refuses the log of a serial console to a user who may not open that console.
@@ -27,8 +28,7 @@ func checkGuestOutput(ctx context.Context, m *member.Member, name string) error 
 		}
 	}
 	if len(each) == 0 || slices.ContainsFunc(each, func(tags []string) bool { return !caller.RoleFor(tags).Includes(access.Operator) }) {
-		return refuseByTag(connect.CodePermissionDenied,
-			"the output of the serial console of %q needs the role operator: ask an administrator of the cluster", name)
+		return refuseByTag(connect.CodePermissionDenied, catalog.SerialOutputNeedsOperator.With(name))
 	}
 	return nil
 }

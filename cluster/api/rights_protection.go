@@ -15,7 +15,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/protect"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
 	"quorate/internal/trash"
 	"quorate/resources"
 )
@@ -28,7 +28,7 @@ func (c *tagChecker) checkProtection(ctx context.Context, request any) error {
 	switch r := request.(type) {
 	case *apipb.BackupRunRequest:
 		if r.All {
-			return needsClusterRole("a backup of all VMs")
+			return needsClusterRole(catalog.BackupOfAllVMs.With())
 		}
 		return c.checkEach(ctx, r.Machines)
 	case *apipb.BackupCancelRequest:
@@ -44,7 +44,7 @@ func (c *tagChecker) checkProtection(ctx context.Context, request any) error {
 		return c.checkPoint(ctx, r.Point)
 	case *apipb.BackupRestoreRequest:
 		if r.KeepIdentity { // the copy would stay with the caller when the VM is handed over
-			return needsClusterRole("a copy with the UUID and the addresses of its original")
+			return needsClusterRole(catalog.CopyWithIdentity.With())
 		}
 		if err := c.checkPoint(ctx, r.Point); err != nil || r.NewName == "" {
 			return err
@@ -60,12 +60,12 @@ func (c *tagChecker) checkProtection(ctx context.Context, request any) error {
 	case *apipb.TrashRestoreRequest:
 		return c.checkTrashRestore(ctx, r)
 	}
-	return needsClusterRole("this call")
+	return needsClusterRole(catalog.ThisCall.With())
 }
 
 func (c *tagChecker) checkBackupCancel(ctx context.Context, r *apipb.BackupCancelRequest) error {
 	if r.All {
-		return needsClusterRole("cancelling all backups")
+		return needsClusterRole(catalog.CancellingAllBackups.With())
 	}
 	if r.Job == 0 {
 		return c.checkHighlyAvailable(ctx, r.Machine)
@@ -79,7 +79,7 @@ func (c *tagChecker) checkBackupCancel(ctx context.Context, r *apipb.BackupCance
 		}
 	})
 	if name == "" {
-		return refuseByTag(connect.CodeNotFound, "there is no backup job %d: see `clusterctl backup jobs`", r.Job)
+		return refuseByTag(connect.CodeNotFound, catalog.NoSuchBackupJob.With(r.Job))
 	}
 	return c.checkEach(ctx, []string{name, cmp.Or(r.Machine, name)})
 }
@@ -95,7 +95,7 @@ func (c *tagChecker) checkPoint(ctx context.Context, choice *apipb.BackupChoice)
 		return err
 	}
 	if err != nil || !protect.PointsFor(ctx, c.m, c.caller, c.needed, name)(point) {
-		return refuseByTag(connect.CodeNotFound, "%s has no restore point %q: see `clusterctl backup list`", name, cmp.Or(choice.Point, "latest"))
+		return refuseByTag(connect.CodeNotFound, catalog.NoSuchRestorePoint.With(name, cmp.Or(choice.Point, "latest")))
 	}
 	choice.Point, choice.Target = point.Id, point.Target
 	return nil
@@ -112,8 +112,7 @@ func (c *tagChecker) checkAdd(ctx context.Context, r *apipb.VmAddRequest) error 
 			return h.Deleted != nil && h.Tenure != 0 && !c.caller.RoleFor(h.Tags).Includes(c.needed)
 		}
 		if slices.ContainsFunc(holders, isAdded) && slices.ContainsFunc(holders, isRival) {
-			return refuseByTag(connect.CodeFailedPrecondition, "%s has the UUID of a deleted VM of other users: give it its own with "+
-				"`clusterctl vm add %s --new-identity`, or ask an administrator of the cluster", r.Name, shell.Quote(r.Name))
+			return refuseByTag(connect.CodeFailedPrecondition, catalog.UUIDOfDeletedVM.With(r.Name))
 		}
 	}
 	return nil
@@ -148,7 +147,7 @@ func (c *tagChecker) ownTrash(ctx context.Context, entries []member.Trashed, all
 
 // checkTrashRestore also writes the entry that it has checked into the request, so that the handler finds no other.
 func (c *tagChecker) checkTrashRestore(ctx context.Context, r *apipb.TrashRestoreRequest) error {
-	entries, _, err := c.m.ListTrash(ctx, r.Volume)
+	entries, _, err := c.m.CodedListTrash(ctx, r.Volume)
 	if err != nil {
 		return err
 	}
@@ -158,11 +157,10 @@ func (c *tagChecker) checkTrashRestore(ctx context.Context, r *apipb.TrashRestor
 	}), vms)
 	switch len(meant) {
 	case 0:
-		return refuseByTag(connect.CodeNotFound, "the trash has no entry %q: see `clusterctl trash list`", named)
+		return refuseByTag(connect.CodeNotFound, catalog.NoVisibleTrashEntry.With(named))
 	case 1:
 	default:
-		return refuseByTag(connect.CodeInvalidArgument,
-			"the trash has several entries for %q: name one by its ID, from `clusterctl trash list`", named)
+		return refuseByTag(connect.CodeInvalidArgument, catalog.VisibleTrashEntryAmbiguous.With(named))
 	}
 	e := meant[0]
 	r.Entry, r.Volume = e.ID, e.Volume
@@ -176,7 +174,7 @@ func (c *tagChecker) checkTrashRestore(ctx context.Context, r *apipb.TrashRestor
 func (c *tagChecker) filterStored(ctx context.Context, response any) {
 	switch res := response.(type) {
 	case *apipb.TrashListResponse:
-		entries, _, _ := c.m.ListTrash(ctx, "") // it fails only for a named volume
+		entries, _, _ := c.m.CodedListTrash(ctx, "") // it fails only for a named volume
 		own := map[[2]string]bool{}
 		for _, e := range c.ownTrash(ctx, entries, c.m.Holders(ctx)) {
 			own[[2]string{e.Volume, e.ID}] = true

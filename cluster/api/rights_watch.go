@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/access"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 )
 
 // rightsWatch ends a call when its user loses the right to it: by a revocation, by a change of roles, or by a change of a VM's tags.
@@ -123,8 +124,7 @@ func (w *rightsWatch) refusal() (err error) {
 	_, beganByTag := w.caller.NeedsTagFor(w.procedure)
 	lostClusterRole := now.Role == access.TagUser && w.caller.Role != access.TagUser
 	if !beganByTag || !now.IsUser() || lostClusterRole || len(w.vms) == 0 && w.lostGrant(now) {
-		return refuseByTag(connect.CodePermissionDenied,
-			"the roles of %s have changed: repeat the command, or ask an administrator of the cluster", w.caller.User)
+		return refuseByTag(connect.CodePermissionDenied, catalog.RolesChanged.With(w.caller.User))
 	}
 	w.m.DB.View(func(s *pb.State) {
 		for _, name := range slices.Sorted(maps.Keys(w.vms)) {
@@ -141,8 +141,7 @@ func (w *rightsWatch) lostGrant(now access.Caller) bool {
 }
 
 func errRoleLost(name string, needed access.Role) error {
-	return refuseByTag(connect.CodePermissionDenied, "you no longer have the role %s for a tag of %q: ask an administrator of the cluster",
-		needed.Word(), name)
+	return refuseByTag(connect.CodePermissionDenied, catalog.RoleForTagLost.With(needed.Word(), name))
 }
 
 // currentRights returns a user with the rights that the database gives now.

@@ -7,8 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"quorate/cluster/member"
+	"connectrpc.com/connect"
+
 	"quorate/internal/beneath"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/internal/trash"
 )
@@ -19,7 +21,7 @@ var ownEntries = []string{"lost+found", ".snapshot", ".quorate", trash.Dir}
 // emptyDirectory refuses a directory that contains files, because as a volume it would expose them to VMs.
 func (h *API) emptyDirectory(dir string) error {
 	if _, err := h.SharedKind(dir); err != nil {
-		return rpcerr.Refusedf("%s cannot be a volume: %w", dir, err)
+		return rpcerr.Refused(catalog.DirectoryUnfitForVolume.Err(dir, err))
 	}
 	var entries []os.DirEntry
 	err := beneath.In(dir, ".", 0, func(pinned string) (err error) {
@@ -32,7 +34,7 @@ func (h *API) emptyDirectory(dir string) error {
 		return err
 	}
 	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !slices.Contains(ownEntries, e.Name()) }) {
-		return member.RootAlone("%s has files, which VMs could read once it is a volume", filepath.Clean(dir))
+		return connect.NewError(connect.CodePermissionDenied, catalog.DirectoryHasFiles.Err(filepath.Clean(dir)))
 	}
 	return nil
 }

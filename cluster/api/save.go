@@ -2,12 +2,12 @@ package api
 
 import (
 	"context"
-	"fmt"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -42,10 +42,10 @@ func saveFinished(s *pb.State, name string, id uint64) (bool, error) {
 	case g.GetSaved().GetId() == id:
 		return g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE, nil
 	case g.GetNotSaved() != "":
-		return false, rpcerr.Refusedf("%s was not saved, and continues to run: %s", name, g.NotSaved)
+		return false, rpcerr.Refused(catalog.NotSavedContinues.Err(name, g.CodedNotSaved.Text(g.NotSaved)))
 	}
 	return false, connect.NewError(connect.CodeAborted,
-		fmt.Errorf("%s was saved, but its state was already restored or discarded: see `clusterctl events`", name))
+		catalog.SavedStateGone.Err(name))
 }
 
 // VmDiscardState implements the service.

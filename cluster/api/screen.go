@@ -8,9 +8,9 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/qmp"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/resources/vm"
 )
 
@@ -39,7 +39,7 @@ func onItsNode[T any](
 		return nil, err
 	}
 	if mc == nil {
-		return nil, rpcerr.Refusedf("%s is not running: start it with `clusterctl vm start %s`", name, shell.Quote(name))
+		return nil, rpcerr.Refused(catalog.StartVMFirst.Err(name))
 	}
 	res, err := here(mc)
 	if err != nil {
@@ -68,7 +68,7 @@ func (h *API) VmSendKeys(
 	ctx context.Context, r *connect.Request[apipb.VmSendKeysRequest],
 ) (*connect.Response[apipb.VmSendKeysResponse], error) {
 	if n := len(r.Msg.Keys); n == 0 || n > maxCombinations {
-		return nil, rpcerr.Invalidf("%d key combinations were given; between 1 and %d are allowed at once", n, maxCombinations)
+		return nil, rpcerr.Invalid(catalog.KeyCombinationCount.Err(n, maxCombinations))
 	}
 	var all [][]string
 	for _, text := range r.Msg.Keys {

@@ -9,6 +9,7 @@ import (
 
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -17,7 +18,7 @@ func (h *API) ProbeShare(
 	ctx context.Context, r *connect.Request[apipb.ProbeShareRequest],
 ) (*connect.Response[apipb.ProbeShareResponse], error) {
 	if !strings.HasPrefix(filepath.Base(r.Msg.Folder), "quorate-witness-") {
-		return nil, rpcerr.Invalidf("%q is not the directory of a witness", r.Msg.Folder)
+		return nil, rpcerr.Invalid(catalog.NotAWitnessDirectory.Err(r.Msg.Folder))
 	}
 	ctx, cancel := context.WithTimeout(ctx, agent.OpenTimeout)
 	defer cancel()

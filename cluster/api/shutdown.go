@@ -2,9 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -14,6 +11,8 @@ import (
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources/vm"
 )
 
@@ -35,7 +34,7 @@ func (h *API) Shutdown(ctx context.Context, r *connect.Request[apipb.ShutdownReq
 		err = m.Until(ctx, shutdownWait, "nothing runs", func(s *pb.State) (bool, error) {
 			x := s.Cluster.Shutdown
 			if x.GetId() != begun.Number || x.Phase > pb.ShutdownPhase_SHUTDOWN_PHASE_DOWN {
-				return false, connect.NewError(connect.CodeAborted, errors.New("the shutdown was called off"))
+				return false, connect.NewError(connect.CodeAborted, catalog.ShutdownCalledOff.Err())
 			}
 			return x.Phase == pb.ShutdownPhase_SHUTDOWN_PHASE_DOWN, nil
 		})
@@ -43,7 +42,7 @@ func (h *API) Shutdown(ctx context.Context, r *connect.Request[apipb.ShutdownReq
 	res := &apipb.ShutdownResponse{}
 	m.DB.View(func(s *pb.State) { res.Shutdown = answer.Shutdown(s) })
 	if running := res.Shutdown.GetRunning(); connect.CodeOf(err) == connect.CodeDeadlineExceeded && len(running) > 0 {
-		err = connect.NewError(connect.CodeDeadlineExceeded, fmt.Errorf("the shutdown continues; still running: %s", strings.Join(running, ", ")))
+		err = connect.NewError(connect.CodeDeadlineExceeded, catalog.ShutdownContinues.Err(message.ListOf(running, ", ")))
 	}
 	return connect.NewResponse(res), err
 }

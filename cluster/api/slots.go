@@ -1,9 +1,9 @@
 package api
 
 import (
-	"fmt"
-
 	"connectrpc.com/connect"
+
+	"quorate/internal/catalog"
 )
 
 // maxValidations limits the concurrent validations on a node. Each one queries every server several times,
@@ -21,6 +21,6 @@ func (s slots) take() (release func(), err error) {
 		return func() { <-s }, nil
 	default:
 		return nil, connect.NewError(connect.CodeResourceExhausted,
-			fmt.Errorf("this node can run %d validation at a time, and one is in progress: wait until it has finished", cap(s)))
+			catalog.ValidationInProgress.Err(cap(s)))
 	}
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
@@ -12,8 +11,8 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 )
 
 // VmStop implements the service.
@@ -66,7 +65,7 @@ func (h *API) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRequest
 			g := s.Groups[q.Name]
 			off := g == nil || g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE
 			if !off && g.Desire == pb.Desire_DESIRE_STARTED {
-				return false, connect.NewError(connect.CodeAborted, fmt.Errorf("the stop of %s was cancelled by a request to start it", q.Name))
+				return false, connect.NewError(connect.CodeAborted, catalog.StopCancelledByStart.Err(q.Name))
 			}
 			return off, nil
 		})
@@ -86,13 +85,13 @@ func checkNeverCut(m *member.Member, q *apipb.VmStopRequest) (err error) {
 	case !q.NeverCut:
 		return nil
 	case q.Hard:
-		return rpcerr.Invalidf("the request for %s has both hard and never_cut: choose one", q.Name)
+		return rpcerr.Invalid(catalog.HardAndNeverCut.Err(q.Name))
 	case m.IsRole(q.Name):
-		return rpcerr.Refusedf("%s is a group, not a VM: stop it with `clusterctl group stop %s`", q.Name, shell.Quote(q.Name))
+		return rpcerr.Refused(catalog.StopOfGroup.Err(q.Name))
 	}
 	m.DB.View(func(s *pb.State) { err = cluster.Has(s, cluster.SizeFormat) })
 	if err != nil {
-		return rpcerr.Refusedf("%w", err)
+		return rpcerr.Refused(err)
 	}
 	return nil
 }

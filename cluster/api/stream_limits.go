@@ -2,13 +2,13 @@ package api
 
 import (
 	"context"
-	"fmt"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/cluster/internal/allowance"
+	"quorate/internal/catalog"
 )
 
 // The streams that a user may have open on one node. Each holds memory and descriptors for as long as the user likes.
@@ -51,7 +51,7 @@ func (l streamLimits) WrapStreamingHandler(next connect.StreamingHandlerFunc) co
 		release, ok := l.h.streams.Take(limit, user)
 		if !ok {
 			return connect.NewError(connect.CodeResourceExhausted,
-				fmt.Errorf("you have %d %s open on one node, the limit for a user: end one of them", limit.PerUser, limit.Kind))
+				catalog.TooManyStreamsOfUser.Err(limit.PerUser, limit.Kind))
 		}
 		defer release()
 		return next(ctx, conn)

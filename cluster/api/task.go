@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -15,6 +14,8 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 	"quorate/resources"
 )
@@ -84,7 +85,7 @@ func (h *API) TaskCancel(ctx context.Context, r *connect.Request[apipb.TaskReque
 	var tags []string
 	m.DB.View(func(s *pb.State) { tags = slices.Clone(s.Groups[info.Machine].GetTags()) })
 	if access.CallerOf(ctx).RoleFor(tags) == access.Operator && !cluster.OperatorMayCancel(op) {
-		err := fmt.Errorf("task %d is a %s, which only an administrator may cancel", id, info.Operation)
+		err := catalog.CancelNeedsAdministrator.Err(id, info.Operation)
 		return nil, connect.NewError(connect.CodePermissionDenied, err)
 	}
 	cancel := func(force bool) error {
@@ -98,7 +99,7 @@ func (h *API) TaskCancel(ctx context.Context, r *connect.Request[apipb.TaskReque
 	err = m.Until(ctx, cancelWait, "the task has ended", func(s *pb.State) (bool, error) {
 		t := cluster.TaskByID(s, id)
 		claim = slices.Contains(s.Claims, t)
-		postponed := op == pb.Operation_OPERATION_MERGE && t != nil && cluster.TaskWaits(s, t) != ""
+		postponed := op == pb.Operation_OPERATION_MERGE && t != nil && !cluster.CodedTaskWaits(s, t).IsZero()
 		return t == nil || postponed || t.Outcome != pb.TaskOutcome_TASK_OUTCOME_NONE, nil
 	})
 	if err != nil && claim {
@@ -115,7 +116,7 @@ func findTask(m *member.Member, id uint64) (info *apipb.TaskInfo, op pb.Operatio
 		}
 	})
 	if info == nil {
-		return nil, 0, rpcerr.NotFoundf("there is no task %d: see `clusterctl task list`", id)
+		return nil, 0, rpcerr.NotFound(catalog.NoSuchTask.Err(id))
 	}
 	return info, op, nil
 }
@@ -137,7 +138,8 @@ func taskInfo(s *pb.State, t *pb.Task) *apipb.TaskInfo {
 	case t.CancelledBy != "":
 		info.State = "cancelling"
 	default:
-		if info.State, info.Reason = "running", cluster.TaskWaits(s, t); info.Reason != "" {
+		reason := cluster.CodedTaskWaits(s, t)
+		if info.State, info.Reason, info.CodedReason = "running", reason.String(), messagepb.Of(reason); info.Reason != "" {
 			info.State = "waiting"
 		} else if t.Operation == pb.Operation_OPERATION_DISK_COPY && t.Done > 0 {
 			info.LeftMs = int64(float64(max(0, time.Now().UnixMilli()-t.BegunMs)) * float64(t.Total-t.Done) / float64(t.Done))

@@ -12,6 +12,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/resources/vm"
 )
 
@@ -24,9 +26,13 @@ func (h *API) VmTemplate(
 	if err != nil {
 		return nil, err
 	}
-	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_TEMPLATE, Machine: r.Msg.Name, Detail: "to a template"}
+	detail := catalog.TaskToTemplate.With()
+	task := &pb.TaskBegin{
+		Operation: pb.Operation_OPERATION_TEMPLATE, Machine: r.Msg.Name, Detail: detail.String(),
+		CodedDetail: messagepb.Of(detail),
+	}
 	if r.Msg.Undo {
-		task.Detail = "from a template"
+		task.Detail, task.CodedDetail = messagepb.Split(catalog.TaskFromTemplate.With())
 	}
 	if err := m.Claims.Refusal(ctx, task.Operation, task.Machine); err != nil {
 		return nil, err

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -14,6 +13,8 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/trash"
 )
 
@@ -22,9 +23,9 @@ func (h *API) TrashList(
 	ctx context.Context, r *connect.Request[apipb.TrashListRequest],
 ) (*connect.Response[apipb.TrashListResponse], error) {
 	return byMember(h, func(m *member.Member) (*apipb.TrashListResponse, error) {
-		all, unreadable, err := m.ListTrash(ctx, r.Msg.Volume)
+		all, unreadable, err := m.CodedListTrash(ctx, r.Msg.Volume)
 		keep := m.TrashKeep()
-		out := &apipb.TrashListResponse{KeepMs: keep.Milliseconds(), Unreadable: unreadable}
+		out := &apipb.TrashListResponse{KeepMs: keep.Milliseconds(), Unreadable: message.Strings(unreadable)}
 		for _, t := range all {
 			out.Entries = append(out.Entries, t.Info(keep))
 		}
@@ -37,14 +38,14 @@ func (h *API) TrashEmpty(
 	ctx context.Context, r *connect.Request[apipb.TrashEmptyRequest],
 ) (*connect.Response[apipb.TrashEmptyResponse], error) {
 	return byMember(h, func(m *member.Member) (*apipb.TrashEmptyResponse, error) {
-		all, unreadable, err := m.ListTrash(ctx, r.Msg.Volume)
+		all, unreadable, err := m.CodedListTrash(ctx, r.Msg.Volume)
 		if err != nil {
 			return nil, err
 		}
 		if ids := r.Msg.Entries; len(ids) > 0 {
 			for _, id := range ids {
 				if !slices.ContainsFunc(all, func(t member.Trashed) bool { return strings.EqualFold(t.ID, id) }) {
-					return nil, member.NoTrashEntry(id, unreadable)
+					return nil, member.CodedNoTrashEntry(id, unreadable)
 				}
 			}
 			all, unreadable = slices.DeleteFunc(all, func(t member.Trashed) bool {
@@ -56,14 +57,14 @@ func (h *API) TrashEmpty(
 			switch err := m.Bin(t.Volume).Delete(t.ID); {
 			case errors.Is(err, trash.ErrNoEntry):
 			case err != nil:
-				unreadable = append(unreadable, fmt.Sprintf("%s: %v", t.ID, err))
+				unreadable = append(unreadable, catalog.WithCause.With(t.ID, message.OfError(err)))
 			default:
 				out.Deleted = append(out.Deleted, t.Info(m.TrashKeep()))
-				m.NoteTrash(ctx, "trash-emptied", t.Volume, "%s is deleted permanently from the trash of %s (%s)", t.Entry, t.Volume, t.ID)
+				m.NoteAs(ctx, t.Volume, catalog.TrashEmptied.With(t.Entry, t.Volume, t.ID))
 			}
 		}
 		if len(unreadable) > 0 {
-			return nil, fmt.Errorf("%d entries were deleted, but the trash may not be empty: %s", len(out.Deleted), strings.Join(unreadable, "; "))
+			return nil, catalog.TrashMaybeNotEmpty.Err(len(out.Deleted), message.Join(unreadable, "; "))
 		}
 		return out, nil
 	})
@@ -80,7 +81,8 @@ func (h *API) TrashSet(ctx context.Context, r *connect.Request[apipb.TrashSetReq
 			return nil, err
 		}
 		if keep >= 0 && keep < m.TrashKeep().Milliseconds() && access.CallerOf(ctx).Role != access.Root {
-			return nil, member.RootAlone("a retention shorter than %s deletes entries from the trash", cluster.TrashKeepText(m.TrashKeep()))
+			return nil,
+				connect.NewError(connect.CodePermissionDenied, catalog.ShortRetentionNeedsRoot.Err(cluster.CodedTrashKeepText(m.TrashKeep())))
 		}
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_TrashSet{TrashSet: &pb.TrashSet{KeepMs: keep}}})
 		return &apipb.TrashSetResponse{KeepMs: keep}, err

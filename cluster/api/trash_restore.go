@@ -20,10 +20,12 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/quota"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/durable"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/internal/trash"
 	"quorate/resources/vm"
 )
@@ -64,9 +66,9 @@ func (h *API) TrashRestore(
 		case entry.Kind == trash.Deleted, entry.Kind == trash.Replaced:
 			err = t.machine(ctx)
 		case entry.Kind != trash.Disk && entry.Kind != trash.Reverted:
-			err = rpcerr.Refusedf("the description of the entry %s cannot be read: take what you need from %s", entry.ID, t.content())
+			err = rpcerr.Refused(catalog.TrashDescriptionUnreadable.Err(entry.ID, t.content()))
 		case r.Msg.NewName != "":
-			err = rpcerr.Invalidf("%s is %s, not a whole VM: leave out --as", entry.ID, entry.Entry)
+			err = rpcerr.Invalid(catalog.TrashEntryNotAVM.Err(entry.ID, entry.Entry))
 		case entry.Kind == trash.Disk:
 			var there *apipb.TrashRestoreResponse
 			if there, err = t.disk(ctx); there != nil {
@@ -76,11 +78,10 @@ func (h *API) TrashRestore(
 			err = t.reverted(ctx)
 		}
 		if errors.Is(err, fs.ErrNotExist) && !m.Bin(entry.Volume).Has(entry.ID) {
-			err = member.NoTrashEntry(entry.ID, nil)
+			err = member.CodedNoTrashEntry(entry.ID, nil)
 		}
 		if err == nil && !r.Msg.Check {
-			m.NoteTrash(ctx, "trash-restored", t.out.Name, "%s: restored %s from the trash of %s (%s)",
-				t.out.Name, entry.Entry, entry.Volume, entry.ID)
+			m.NoteAs(ctx, t.out.Name, catalog.TrashRestored.With(t.out.Name, entry.Entry, entry.Volume, entry.ID))
 		}
 		return t.out, err
 	})
@@ -107,8 +108,7 @@ func (t trashRestore) owner() (place vm.Place, found bool) {
 }
 
 func (t trashRestore) errNoOwner() error {
-	return rpcerr.Refusedf("%s belongs to a VM that no longer exists (UUID %s): restore the VM first, see `clusterctl trash list`",
-		t.entry.Entry, t.entry.UUID)
+	return rpcerr.Refused(catalog.TrashEntryWithoutVM.Err(t.entry.Entry, t.entry.UUID))
 }
 
 func (t trashRestore) reverted(ctx context.Context) (err error) {
@@ -123,7 +123,8 @@ func (t trashRestore) reverted(ctx context.Context) (err error) {
 
 // task returns the claim for the restore.
 func (t trashRestore) task(op pb.Operation) *pb.TaskBegin {
-	return &pb.TaskBegin{Operation: op, Machine: t.out.Name, Detail: "from the entry " + t.entry.ID + " of the trash"}
+	detail := catalog.TaskFromTrash.With(t.entry.ID)
+	return &pb.TaskBegin{Operation: op, Machine: t.out.Name, Detail: detail.String(), CodedDetail: messagepb.Of(detail)}
 }
 
 // disk restores a disk on the node of its VM. If that is another node, it returns that node's response.
@@ -186,8 +187,8 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 	if errors.Is(err, unix.EXDEV) { // the VM has moved to another volume
 		putBack, err = func() error { return t.removeCopy(to) }, vm.CopyDiskInto(ctx, t.content(), place.Folder, file)
 	}
-	noSpace := rpcerr.Refusedf("%s has no space for the %d MiB of the disk, which stays in the trash: free some space there",
-		filepath.Base(filepath.Dir(place.Folder)), max((t.entry.Bytes+1<<20-1)>>20, 1))
+	noSpace := rpcerr.Refused(catalog.NoSpaceForTrashedDisk.Err(filepath.Base(filepath.Dir(place.Folder)),
+		max((t.entry.Bytes+1<<20-1)>>20, 1)))
 	if durable.IsFull(err) {
 		return noSpace
 	} else if err != nil {
@@ -204,13 +205,13 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 	case durable.IsFull(err): // there was space for the disk, but not for the settings
 		return errors.Join(noSpace, putBack())
 	case code == connect.CodeFailedPrecondition, code == connect.CodeInvalidArgument, code == connect.CodeAborted:
-		return errors.Join(fmt.Errorf("the disk stays in the trash: %w", err), putBack())
+		return errors.Join(catalog.DiskStaysInTrash.Err(err), putBack())
 	default: // the VM may have got the disk
-		return fmt.Errorf("the file is back as %s. If `clusterctl vm show %s` does not list it, add it with `clusterctl vm disk add`: %w",
-			to, shell.Quote(place.Name), err)
+		return catalog.FileBackNotAdded.Err(to, err, place.Name)
 	}
 	if len(res.Waits) > 0 {
-		t.out.Warnings = append(t.out.Warnings, "the VM gets the disk when it is stopped and started")
+		t.out.Warnings, t.out.CodedWarnings = messagepb.SplitAll(append(messagepb.Texts(t.out.CodedWarnings, t.out.Warnings),
+			catalog.DiskAtNextStart.With()))
 	}
 	if err := bin.Delete(t.entry.ID); err != nil && !errors.Is(err, trash.ErrNoEntry) {
 		return err
@@ -221,8 +222,7 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 // removeCopy removes the copy of a disk, unless its entry was deleted while it was being copied.
 func (t trashRestore) removeCopy(path string) error {
 	if !t.m.Bin(t.entry.Volume).Has(t.entry.ID) {
-		return fmt.Errorf("the entry was removed from the trash in the meantime, so its copy %s is kept: add it with `clusterctl vm disk add`",
-			path)
+		return catalog.TrashEntryRemovedMeanwhile.Err(path)
 	}
 	return os.Remove(path)
 }
@@ -239,6 +239,7 @@ func freeDiskName(place vm.Place, dir, old string) string {
 	}
 }
 
-func (t trashRestore) warn(what string, err error) {
-	t.out.Warnings = append(t.out.Warnings, what+": "+provision.Message(err))
+func (t trashRestore) warn(what message.Text, err error) {
+	t.out.Warnings, t.out.CodedWarnings = messagepb.SplitAll(append(messagepb.Texts(t.out.CodedWarnings, t.out.Warnings),
+		catalog.WithCause.With(what, provision.Message(err))))
 }

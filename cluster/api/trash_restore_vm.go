@@ -18,9 +18,11 @@ import (
 	"quorate/cluster/internal/quota"
 	"quorate/cluster/member"
 	"quorate/cluster/names"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/internal/trash"
 	"quorate/resources/vm"
 )
@@ -72,7 +74,7 @@ func (t trashRestore) request() provision.Request {
 	r := provision.Request{
 		Task: t.task(pb.Operation_OPERATION_RESTORE), Name: name, Volume: volume, HighlyAvailable: t.entry.Group != nil,
 		Replace: t.req.Replace || same && t.entry.Kind == trash.Replaced && t.req.NewName == "",
-		IfTaken: "restore under another name with --as NAME, or move it to the trash with --replace",
+		IfTaken: catalog.AsOrReplaceAdvice.With(),
 	}
 	_, absent := os.Lstat(t.m.Folder(volume, name))
 	elsewhere, _ := t.m.Find(name, "")
@@ -85,8 +87,7 @@ func (t trashRestore) request() provision.Request {
 		// An entry cannot leave its volume, and the database would not adopt checkpoints that are older than its own.
 		if cmp.Or(g.GetVolume(), elsewhere, volume) != volume || g != nil && len(overlays) > 0 {
 			r.Replace = false
-			r.IfTaken = "restore under another name with --as NAME, or move it to the trash first with `clusterctl vm delete " +
-				shell.Quote(name) + "`"
+			r.IfTaken = catalog.AsOrDeleteAdvice.With(name)
 		}
 	})
 	return r
@@ -107,20 +108,20 @@ func (r *revival) Plan(ctx context.Context, to provision.Target) (provision.Plan
 		r.Discard = r.discardPresent
 	}
 	plan := provision.Plan{
-		Origin: r.entry.Entry.String(), Existing: r.From, IfShared: "with --as NAME it gets a UUID and addresses of its own",
+		Origin: message.Plain(r.entry.Entry.String()), Existing: r.From, IfShared: catalog.OwnIdentityAdvice.With(),
 	}
 	settings, _, err := r.Settings()
 	if err != nil && to.Name == r.Name {
 		return plan, nil // the VM is restored as it was deleted, with invalid settings
 	} else if err != nil {
-		return plan, rpcerr.Refusedf("%s cannot be renamed: %w", r.entry.Entry, err)
+		return plan, rpcerr.Refused(catalog.TrashEntryNotRenamable.Err(r.entry.Entry, err))
 	}
 	rival := r.rivalFor(ctx, r.Revival)
 	if r.req.NewName != "" && to.Name != r.Name {
 		other, _ := r.m.SharedWithOthers(vm.Place{Settings: settings, Folder: to.Folder}, to.Name)
 		r.Renew = other != "" || rival != ""
 	} else if rival != "" {
-		return plan, rpcerr.Refusedf("%s has %s, which %s has now: %s", plan.Origin, "a UUID", rival, plan.IfShared)
+		return plan, rpcerr.Refused(catalog.UUIDTaken.Err(plan.Origin, rival, plan.IfShared))
 	}
 	r.out.NewIdentity = r.Renew
 	if !r.Renew {
@@ -134,7 +135,7 @@ func (r *revival) discardPresent(folder string) (movedTo string, err error) {
 	name, volume := r.out.Name, r.entry.Volume
 	movedTo, err = r.m.ReplaceVia(volume, name, &r.out.Trash)(folder)
 	if movedTo == "" && err == nil {
-		err = rpcerr.Refusedf("the trash of %s cannot accept the current %s: delete that with `clusterctl vm delete` first", volume, name)
+		err = rpcerr.Refused(catalog.TrashCannotAccept.Err(volume, name))
 	}
 	return movedTo, err
 }
@@ -160,7 +161,7 @@ func (r *revival) Build(ctx context.Context, to provision.Target, commit func() 
 		return err
 	}
 	if err := r.m.Bin(r.entry.Volume).Forget(r.entry.ID); err != nil {
-		r.warn("its description stays in the trash for an hour", err)
+		r.warn(catalog.DescriptionStaysInTrash.With(), err)
 	}
 	return nil
 }
@@ -168,18 +169,20 @@ func (r *revival) Build(ctx context.Context, to provision.Target, commit func() 
 // report adds the warnings about a VM that is back.
 func (t trashRestore) report(r vm.Revival, result provision.Result) {
 	if result.Leftover != nil {
-		t.warn("the disks that the replaced VM had on other volumes are still there", result.Leftover)
+		t.warn(catalog.ReplacedDisksRemain.With(), result.Leftover)
 	}
-	t.out.Warnings = append(t.out.Warnings, r.Warnings(t.entry.Time)...)
+	t.out.Warnings, t.out.CodedWarnings = messagepb.SplitAll(append(messagepb.Texts(t.out.CodedWarnings, t.out.Warnings),
+		message.Plains(r.Warnings(t.entry.Time))...))
 	if t.out.NewIdentity && len(member.PlaceOf(r.Folder).Networks) > 0 {
-		t.out.Warnings = append(t.out.Warnings,
-			"it has the host name and the static addresses of its original: disconnect or change its NICs before both run")
+		t.out.Warnings, t.out.CodedWarnings = messagepb.SplitAll(append(messagepb.Texts(t.out.CodedWarnings, t.out.Warnings),
+			catalog.CopyHasSameAddresses.With()))
 	}
 	if result.NotAdded != nil {
-		t.warn("it is not highly available until `clusterctl vm add "+shell.Quote(t.out.Name)+"` succeeds", result.NotAdded)
+		t.warn(catalog.NotHighlyAvailableUntil.With(t.out.Name), result.NotAdded)
 	}
 	if result.NotHeld != nil {
-		t.out.Warnings = append(t.out.Warnings, result.NotHeld.Error())
+		t.out.Warnings, t.out.CodedWarnings = messagepb.SplitAll(append(messagepb.Texts(t.out.CodedWarnings, t.out.Warnings),
+			message.OfError(result.NotHeld)))
 	}
 }
 
@@ -187,7 +190,7 @@ func (t trashRestore) report(r vm.Revival, result provision.Result) {
 func (t trashRestore) restorePolicy(ctx context.Context) {
 	had := &pb.State{}
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(t.entry.Group, had); err != nil {
-		t.warn("its policy and its rules were not restored", err)
+		t.warn(catalog.PolicyNotRestored.With(), err)
 		return
 	}
 	if t.out.NewIdentity { // a copy does not inherit the rules of the original VM
@@ -195,7 +198,7 @@ func (t trashRestore) restorePolicy(ctx context.Context) {
 	}
 	for _, cmd := range cluster.Rejoin(t.m.DB.Clone(), had, t.entry.Machine, t.out.Name) {
 		if _, err := t.m.Propose(ctx, cmd); err != nil {
-			t.warn("a part of its policy or of its rules was not restored", err)
+			t.warn(catalog.PolicyPartlyRestored.With(), err)
 		}
 	}
 }

@@ -12,33 +12,35 @@ import (
 	"quorate/cluster/access"
 	"quorate/cluster/member"
 	"quorate/internal/durable"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/trash"
 	"quorate/resources/vm"
 )
 
 // currentTags returns the tags for a VM that comes back from the trash: those that decide who has it now.
-func (t trashRestore) currentTags(ctx context.Context, r vm.Revival, earlier []string) (tags []string, warning string) {
+func (t trashRestore) currentTags(ctx context.Context, r vm.Revival, earlier []string) (tags []string, warning message.Text) {
 	all, caller := t.m.Holders(ctx), t.user
 	holders, makers := all.Of(t.entry.UUID), all.MakersOf(t.entry)
 	present, err := t.m.SettingsIn(ctx, r.Folder)
 	same := err == nil && strings.EqualFold(present.UUID, t.entry.UUID)
 	switch byTag := caller.AdministersByTagOnly(); {
 	case err == nil && (byTag || same && t.entry.Kind == trash.Replaced):
-		return present.Tags, ""
+		return present.Tags, message.Text{}
 	case t.entry.Kind == trash.Deleted && byTag:
-		return earlier, ""
+		return earlier, message.Text{}
 	case t.entry.Kind == trash.Deleted: // the VM may have been restored from a backup and handed over since
 		holders = slices.DeleteFunc(holders, func(h member.Holder) bool { return h.Tenure == 0 || t.precedes(h) })
 		if len(holders) == 0 {
-			return earlier, ""
+			return earlier, message.Text{}
 		}
 	case len(makers) > 0:
 		earlier, holders = makers[0].Tags, makers
 	}
 	if caller.AdministersByTagOnly() {
-		return caller.AdministeredAmong(earlier), ""
+		return caller.AdministeredAmong(earlier), message.Text{}
 	}
-	return t.m.ConfirmedTags(t.out.Name, earlier, holders)
+	return t.m.CodedConfirmedTags(t.out.Name, earlier, holders)
 }
 
 // precedes reports whether a holder is the entry itself, or was deleted before it.
@@ -54,8 +56,8 @@ func (t trashRestore) retag(ctx context.Context, r vm.Revival) error {
 		return nil //nolint:nilerr // invalid settings give nobody a role
 	}
 	tags, warning := t.currentTags(ctx, r, settings.Tags)
-	if warning != "" {
-		t.out.Warnings = append(t.out.Warnings, warning)
+	if !warning.IsZero() {
+		t.out.Warnings, t.out.CodedWarnings = messagepb.SplitAll(append(messagepb.Texts(t.out.CodedWarnings, t.out.Warnings), warning))
 	}
 	if slices.Equal(tags, settings.Tags) {
 		return nil

@@ -3,10 +3,8 @@ package api
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -18,8 +16,9 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 )
 
 // unmapTestTimeout limits the test of a volume's LUN, which takes a few commands on each node.
@@ -32,7 +31,7 @@ func (h *API) CsvUnmap(ctx context.Context, r *connect.Request[apipb.CsvUnmapReq
 
 func (h *API) setUnmap(ctx context.Context, m *member.Member, r *apipb.CsvUnmapRequest) (_ *apipb.CsvUnmapResponse, err error) {
 	if !r.On && r.Rate != 0 {
-		return nil, rpcerr.Invalidf("a rate applies only if the return of free space is switched on")
+		return nil, rpcerr.Invalid(catalog.RateWithoutUnmap.Err())
 	}
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
@@ -87,10 +86,9 @@ func testUnmap(ctx context.Context, s *pb.State, v *pb.Volume, ask unmapTester) 
 		res, err := ask(ctx, id, &apipb.TestUnmapRequest{Volume: v.Name, WithoutKey: !tested})
 		switch {
 		case err != nil:
-			return false, fmt.Errorf("test UNMAP on %s: %w", n.Name, err)
+			return false, catalog.UnmapTestFailed.Err(n.Name, err)
 		case res.Unsupported != "":
-			return false, rpcerr.Refusedf("%s cannot return free space to the SAN: %s. It needs a thinly provisioned SCSI LUN with UNMAP; "+
-				"enable both at the SAN", v.Name, res.Unsupported)
+			return false, rpcerr.Refused(catalog.UnmapUnsupported.Err(v.Name, res.Unsupported))
 		case res.Tested:
 			tested, fenceable = true, res.Fenceable
 		}
@@ -100,17 +98,13 @@ func testUnmap(ctx context.Context, s *pb.State, v *pb.Volume, ask unmapTester) 
 	}
 	switch {
 	case !asked:
-		return false, rpcerr.Refusedf("no node has direct access to %s, so its LUN cannot be tested: see `clusterctl csv show %s`",
-			v.Name, shell.Quote(v.Name))
+		return false, rpcerr.Refused(catalog.UnmapTestNeedsAccess.Err(v.Name))
 	case fenceable || len(several) == 0:
 		return fenceable, nil
 	case !tested:
-		return false, rpcerr.Refusedf("the test whether the SAN refuses UNMAP from a fenced node needs two nodes with direct access to %s: "+
-			"try again when a second node has it", v.Name)
+		return false, rpcerr.Refused(catalog.UnmapTestNeedsTwoNodes.Err(v.Name))
 	}
-	return false, rpcerr.Refusedf("the SAN accepts UNMAP from a node whose key was removed, and the LUN of %s is used over several paths or "+
-		"a device of the kernel (on %s), so a late UNMAP could destroy data. Ask the SAN's vendor for firmware that checks reservations for "+
-		"UNMAP, or use the LUN over Quorate's own iSCSI at a single portal", v.Name, strings.Join(several, ", "))
+	return false, rpcerr.Refused(catalog.UnmapUnfenced.Err(v.Name, message.ListOf(several, ", ")))
 }
 
 // TestUnmap implements the service.

@@ -10,6 +10,7 @@ import (
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -26,7 +27,7 @@ func (h *API) UpdateRun(ctx context.Context, r *connect.Request[apipb.UpdateRunR
 	if !r.Msg.Resume {
 		force, known := answer.DrainForces[cmp.Or(r.Msg.Force, "wait")]
 		if !known {
-			return nil, rpcerr.Invalidf("--force cannot be %q: choose stop, save or wait", r.Msg.Force)
+			return nil, rpcerr.Invalid(catalog.DrainForceInvalid.Err(r.Msg.Force))
 		}
 		u := &pb.Update{
 			Command: r.Msg.Command, Force: force, Restarts: r.Msg.Restarts,

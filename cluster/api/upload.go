@@ -13,6 +13,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources/media"
 )
@@ -43,7 +44,7 @@ func uploadError(err error) error {
 	case errors.Is(err, media.ErrExists):
 		return connect.NewError(connect.CodeAlreadyExists, err)
 	case errors.Is(err, fs.ErrNotExist):
-		return rpcerr.NotFoundf("there is no such upload: it has been finished or cancelled, or it has expired")
+		return rpcerr.NotFound(catalog.NoSuchUpload.Err())
 	}
 	return member.MediaError(err)
 }

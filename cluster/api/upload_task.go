@@ -10,14 +10,15 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/claim"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 )
 
 // uploadIdle is how long the task of an upload outlasts its last chunk. The upload itself can be resumed for much longer.
 const uploadIdle = time.Minute
 
 var (
-	errUploadIdle      = errors.New("this node has received nothing for a minute: repeat the upload to resume it")
-	errUploadCancelled = errors.New("the upload was cancelled")
+	errUploadIdle      = catalog.UploadIdle.Err()
+	errUploadCancelled = catalog.UploadCancelled.Err()
 )
 
 // uploadTasks has a task for each upload that this node is receiving.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
-	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
@@ -14,6 +13,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/trust"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -22,10 +22,8 @@ import (
 func certifiedUser(m *member.Member, cert *x509.Certificate, user string, refused error) (access.Caller, error) {
 	// The handshake accepts expired certificates, so that their users get an error with a remedy.
 	if time.Now().After(cert.NotAfter) {
-		return access.Caller{}, connect.NewError(connect.CodePermissionDenied, fmt.Errorf(
-			"the certificate of %s expired on %s: get another with `clusterctl user add` as root on a node, "+
-				"or with `clusterctl login` if you have a password",
-			user, cert.NotAfter.UTC().Format(time.DateOnly)))
+		return access.Caller{},
+			connect.NewError(connect.CodePermissionDenied, catalog.CertificateExpired.Err(user, cert.NotAfter.UTC().Format(time.DateOnly)))
 	}
 	if refused != nil {
 		return access.Caller{}, denied(refused)
@@ -51,7 +49,7 @@ func (h *API) UserAdd(
 	}
 	user := &pb.Administrator{User: r.Msg.User}
 	if user.Role, user.Grants = splitGrants(grants); user.Role == pb.UserRole_USER_ROLE_NONE && len(user.Grants) == 0 {
-		return nil, rpcerr.Invalidf("%s would have no role: give one of reader, operator and admin", user.User)
+		return nil, rpcerr.Invalid(catalog.UserWithoutRole.Err(user.User))
 	}
 	return h.accessFile(ctx, user)
 }
@@ -66,7 +64,7 @@ func (h *API) UserRenew(
 	}
 	by := access.CallerOf(ctx)
 	if from := trust.RenewableFrom(by.Certificate); time.Now().Before(from) {
-		return nil, rpcerr.Refusedf("the certificate of %s can be renewed from %s on", by.User, from.UTC().Format(time.DateOnly))
+		return nil, rpcerr.Refused(catalog.RenewalTooEarly.Err(by.User, from.UTC().Format(time.DateOnly)))
 	}
 	cert, err := m.RenewUser(ctx, r.Msg.SigningRequest, by.User, by.Certificate)
 	if err != nil {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/peer"
 	"quorate/cluster/validate"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -66,15 +68,15 @@ func (h *API) readDisks(texts []string) ([]string, error) {
 		name := strings.TrimSpace(text)
 		switch {
 		case !strings.HasPrefix(name, "/dev/"):
-			return nil, rpcerr.Invalidf("%.100q is not a kernel LUN: write it as in /dev/disk/by-id/wwn-0x5000c500a1b2c3d4", text)
+			return nil, rpcerr.Invalid(catalog.NotAKernelLUN.Err(fmt.Sprintf("%.100q", text)))
 		case h.current() != nil:
-			return nil, rpcerr.Refusedf("%s cannot be tested from a node of a cluster: test kernel LUNs before you create the cluster", name)
+			return nil, rpcerr.Refused(catalog.KernelLUNTestInCluster.Err(name))
 		case !slices.Contains(out, name):
 			out = append(out, name)
 		}
 	}
 	if len(out) > validate.MaxDisks {
-		return nil, rpcerr.Invalidf("%d LUNs were given, but at most %d are allowed at once", len(out), validate.MaxDisks)
+		return nil, rpcerr.Invalid(catalog.TooManyLUNs.Err(len(out), validate.MaxDisks))
 	}
 	return out, nil
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 
@@ -65,7 +64,7 @@ func (h *API) VirtualNetworkRemove(
 		}
 	}
 	if len(users) > 0 {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New(cluster.UsedBy(name, users)))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, cluster.CodedUsedBy(name, users).Err())
 	}
 	if _, err := m.Propose(ctx, &pb.Command{
 		Kind: &pb.Command_VirtualNetworkRemove{VirtualNetworkRemove: &pb.VirtualNetworkRemove{Name: name}},

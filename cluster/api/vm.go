@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -20,6 +19,7 @@ import (
 	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/internal/relay"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
 	"quorate/internal/socket"
@@ -37,7 +37,7 @@ func (h *API) VmAdd(ctx context.Context, r *connect.Request[apipb.VmAddRequest])
 	return byMember(h, func(m *member.Member) (*apipb.VmAddResponse, error) {
 		name := r.Msg.Name
 		if m.Known(name) {
-			return nil, rpcerr.Refusedf("%s is already highly available", name)
+			return nil, rpcerr.Refused(catalog.AlreadyHighlyAvailable.Err(name))
 		}
 		node := &provisioner.Node{Member: m, Place: r.Msg.Place, NewIdentity: r.Msg.NewIdentity}
 		result := node.AddExisting(ctx, provision.Request{Name: name}, r.Msg.Volume)
@@ -195,7 +195,7 @@ func (h *API) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apipb
 		var owner uint64
 		m.DB.View(func(s *pb.State) { owner = s.Groups[first.Name].GetOwner() })
 		if owner == 0 || owner == m.ID.NodeID || askedByNode(ctx) {
-			return rpcerr.Refusedf("%q is not running", first.Name)
+			return rpcerr.Refused(catalog.VMIsNotRunning.Err(first.Name))
 		}
 		c, done, err := m.ClusterOf(owner)
 		if err != nil {
@@ -212,7 +212,7 @@ func (h *API) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apipb
 	}
 	conn, err := socket.Dial(ctx, path(mc))
 	if err != nil {
-		return fmt.Errorf("connect to %s: %w", first.Name, err)
+		return catalog.ConnectionToVMFailed.Err(first.Name, err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()

@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/internal/vmimport"
 	"quorate/cluster/member"
 	"quorate/cluster/seed"
+	"quorate/internal/catalog"
 	"quorate/internal/provision"
 	"quorate/resources/vm"
 )
@@ -32,7 +33,7 @@ func (h *API) VmCreate(ctx context.Context, r *connect.Request[apipb.VmCreateReq
 		source := &creation{m: m, request: r.Msg, copies: &h.copies}
 		_, err = provision.Run(ctx, &provisioner.Node{Member: m}, provision.Request{
 			Task: &pb.TaskBegin{Operation: pb.Operation_OPERATION_CREATE, Machine: name},
-			Name: name, Volume: volume, IfTaken: "choose another name",
+			Name: name, Volume: volume, IfTaken: catalog.AnotherNameAdvice.With(),
 		}, source)
 		return &apipb.VmCreateResponse{Folder: m.Folder(volume, name), Volume: volume, CloudInit: source.spec.Seed != nil}, err
 	})

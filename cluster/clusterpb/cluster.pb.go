@@ -3177,15 +3177,16 @@ func (x *BackupKeep) GetYears() uint32 {
 
 // Backups is the backup state of a VM. The restore points themselves are in the targets.
 type Backups struct {
-	state         protoimpl.MessageState  `protogen:"open.v1"`
-	Jobs          []*BackupJob            `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`                                                                                  // the open jobs, oldest first
-	Attempt       *BackupAttempt          `protobuf:"bytes,2,opt,name=attempt,proto3" json:"attempt,omitempty"`                                                                            // set until the attempt is cleaned up in the VM's QEMU
-	Latest        map[string]*BackupPoint `protobuf:"bytes,3,rep,name=latest,proto3" json:"latest,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`    // by target
-	Failed        map[string]string       `protobuf:"bytes,4,rep,name=failed,proto3" json:"failed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`    // by target: why the last job made no restore point
-	AddedMs       int64                   `protobuf:"varint,5,opt,name=added_ms,json=addedMs,proto3" json:"added_ms,omitempty"`                                                            // when the VM was added, if there were schedules then
-	Damaged       []string                `protobuf:"bytes,6,rep,name=damaged,proto3" json:"damaged,omitempty"`                                                                            // targets in which the VM's next restore point must be a full backup
-	NamedMs       int64                   `protobuf:"varint,1480,opt,name=named_ms,json=namedMs,proto3" json:"named_ms,omitempty"`                                                         // when the VM got its name, if there were targets then
-	Checks        map[string]*BackupCheck `protobuf:"bytes,1900,rep,name=checks,proto3" json:"checks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by target
+	state         protoimpl.MessageState        `protogen:"open.v1"`
+	Jobs          []*BackupJob                  `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`                                                                               // the open jobs, oldest first
+	Attempt       *BackupAttempt                `protobuf:"bytes,2,opt,name=attempt,proto3" json:"attempt,omitempty"`                                                                         // set until the attempt is cleaned up in the VM's QEMU
+	Latest        map[string]*BackupPoint       `protobuf:"bytes,3,rep,name=latest,proto3" json:"latest,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by target
+	Failed        map[string]string             `protobuf:"bytes,4,rep,name=failed,proto3" json:"failed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by target: why the last job made no restore point
+	CodedFailed   map[string]*messagepb.Message `protobuf:"bytes,3004,rep,name=coded_failed,json=codedFailed,proto3" json:"coded_failed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	AddedMs       int64                         `protobuf:"varint,5,opt,name=added_ms,json=addedMs,proto3" json:"added_ms,omitempty"`                                                            // when the VM was added, if there were schedules then
+	Damaged       []string                      `protobuf:"bytes,6,rep,name=damaged,proto3" json:"damaged,omitempty"`                                                                            // targets in which the VM's next restore point must be a full backup
+	NamedMs       int64                         `protobuf:"varint,1480,opt,name=named_ms,json=namedMs,proto3" json:"named_ms,omitempty"`                                                         // when the VM got its name, if there were targets then
+	Checks        map[string]*BackupCheck       `protobuf:"bytes,1900,rep,name=checks,proto3" json:"checks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by target
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3244,6 +3245,13 @@ func (x *Backups) GetLatest() map[string]*BackupPoint {
 func (x *Backups) GetFailed() map[string]string {
 	if x != nil {
 		return x.Failed
+	}
+	return nil
+}
+
+func (x *Backups) GetCodedFailed() map[string]*messagepb.Message {
+	if x != nil {
+		return x.CodedFailed
 	}
 	return nil
 }
@@ -6260,6 +6268,7 @@ type AccountRecheck struct {
 	Stamp         []byte                 `protobuf:"bytes,2,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	Groups        []string               `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"` // empty: the user has no access
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // why the user has no access
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6320,6 +6329,13 @@ func (x *AccountRecheck) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *AccountRecheck) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 type UserDirectorySet struct {
@@ -12210,20 +12226,21 @@ type Checkpoints struct {
 	Reverted uint64                 `protobuf:"varint,7,opt,name=reverted,proto3" json:"reverted,omitempty"` // the latest revert
 	Fill     *Fill                  `protobuf:"bytes,1900,opt,name=fill,proto3" json:"fill,omitempty"`       // set while layer 0 is incomplete
 	// The rest is not stored in the VM's directory.
-	Settled       uint64             `protobuf:"varint,8,opt,name=settled,proto3" json:"settled,omitempty"` // the revision that the directory is known to have
-	Work          uint64             `protobuf:"varint,9,opt,name=work,proto3" json:"work,omitempty"`       // the ID of the owner's operation on the disks; 0: none
-	Request       *CheckpointRequest `protobuf:"bytes,10,opt,name=request,proto3" json:"request,omitempty"`
-	Failed        uint64             `protobuf:"varint,11,opt,name=failed,proto3" json:"failed,omitempty"` // the latest request that has failed
-	FailedWhy     string             `protobuf:"bytes,12,opt,name=failed_why,json=failedWhy,proto3" json:"failed_why,omitempty"`
-	Fault         string             `protobuf:"bytes,13,opt,name=fault,proto3" json:"fault,omitempty"` // why the latest merge failed; empty if it did not fail
-	CodedFault    *messagepb.Message `protobuf:"bytes,3013,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
-	FaultMs       int64              `protobuf:"varint,14,opt,name=fault_ms,json=faultMs,proto3" json:"fault_ms,omitempty"`
-	Large         int64              `protobuf:"varint,15,opt,name=large,proto3" json:"large,omitempty"`                                  // bytes that the layers use, if a warning about their size was logged
-	PostponedMs   int64              `protobuf:"varint,1400,opt,name=postponed_ms,json=postponedMs,proto3" json:"postponed_ms,omitempty"` // when a merge was cancelled; 0: merges are not postponed
-	FillProgress  *FillProgress      `protobuf:"bytes,1901,opt,name=fill_progress,json=fillProgress,proto3" json:"fill_progress,omitempty"`
-	OnlyDeletions uint64             `protobuf:"varint,1500,opt,name=only_deletions,json=onlyDeletions,proto3" json:"only_deletions,omitempty"` // a revision that differs from the settled one only by deleted checkpoints
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Settled        uint64             `protobuf:"varint,8,opt,name=settled,proto3" json:"settled,omitempty"` // the revision that the directory is known to have
+	Work           uint64             `protobuf:"varint,9,opt,name=work,proto3" json:"work,omitempty"`       // the ID of the owner's operation on the disks; 0: none
+	Request        *CheckpointRequest `protobuf:"bytes,10,opt,name=request,proto3" json:"request,omitempty"`
+	Failed         uint64             `protobuf:"varint,11,opt,name=failed,proto3" json:"failed,omitempty"` // the latest request that has failed
+	FailedWhy      string             `protobuf:"bytes,12,opt,name=failed_why,json=failedWhy,proto3" json:"failed_why,omitempty"`
+	CodedFailedWhy *messagepb.Message `protobuf:"bytes,3012,opt,name=coded_failed_why,json=codedFailedWhy,proto3" json:"coded_failed_why,omitempty"`
+	Fault          string             `protobuf:"bytes,13,opt,name=fault,proto3" json:"fault,omitempty"` // why the latest merge failed; empty if it did not fail
+	CodedFault     *messagepb.Message `protobuf:"bytes,3013,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
+	FaultMs        int64              `protobuf:"varint,14,opt,name=fault_ms,json=faultMs,proto3" json:"fault_ms,omitempty"`
+	Large          int64              `protobuf:"varint,15,opt,name=large,proto3" json:"large,omitempty"`                                  // bytes that the layers use, if a warning about their size was logged
+	PostponedMs    int64              `protobuf:"varint,1400,opt,name=postponed_ms,json=postponedMs,proto3" json:"postponed_ms,omitempty"` // when a merge was cancelled; 0: merges are not postponed
+	FillProgress   *FillProgress      `protobuf:"bytes,1901,opt,name=fill_progress,json=fillProgress,proto3" json:"fill_progress,omitempty"`
+	OnlyDeletions  uint64             `protobuf:"varint,1500,opt,name=only_deletions,json=onlyDeletions,proto3" json:"only_deletions,omitempty"` // a revision that differs from the settled one only by deleted checkpoints
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Checkpoints) Reset() {
@@ -12345,6 +12362,13 @@ func (x *Checkpoints) GetFailedWhy() string {
 		return x.FailedWhy
 	}
 	return ""
+}
+
+func (x *Checkpoints) GetCodedFailedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedFailedWhy
+	}
+	return nil
 }
 
 func (x *Checkpoints) GetFault() string {
@@ -16480,6 +16504,7 @@ type TaskBegin struct {
 	Machine       string                 `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"`
 	NewName       string                 `protobuf:"bytes,3,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"`
 	Detail        string                 `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
+	CodedDetail   *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_detail,json=codedDetail,proto3" json:"coded_detail,omitempty"`
 	Node          uint64                 `protobuf:"varint,5,opt,name=node,proto3" json:"node,omitempty"`
 	NodeEpoch     uint64                 `protobuf:"varint,6,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"`
 	Token         uint64                 `protobuf:"varint,7,opt,name=token,proto3" json:"token,omitempty"`
@@ -16543,6 +16568,13 @@ func (x *TaskBegin) GetDetail() string {
 		return x.Detail
 	}
 	return ""
+}
+
+func (x *TaskBegin) GetCodedDetail() *messagepb.Message {
+	if x != nil {
+		return x.CodedDetail
+	}
+	return nil
 }
 
 func (x *TaskBegin) GetNode() uint64 {
@@ -16616,6 +16648,7 @@ type TaskEnd struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"` // why the task failed; empty: it succeeded
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3002,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	Cancelled     bool                   `protobuf:"varint,3,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -16663,6 +16696,13 @@ func (x *TaskEnd) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *TaskEnd) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 func (x *TaskEnd) GetCancelled() bool {
@@ -18508,6 +18548,7 @@ type ReplicaReceive struct {
 	Point         *BackupPoint           `protobuf:"bytes,3,opt,name=point,proto3" json:"point,omitempty"`
 	Off           bool                   `protobuf:"varint,4,opt,name=off,proto3" json:"off,omitempty"`
 	Fault         string                 `protobuf:"bytes,5,opt,name=fault,proto3" json:"fault,omitempty"`
+	CodedFault    *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18575,6 +18616,13 @@ func (x *ReplicaReceive) GetFault() string {
 		return x.Fault
 	}
 	return ""
+}
+
+func (x *ReplicaReceive) GetCodedFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedFault
+	}
+	return nil
 }
 
 // ReplicaLeave begins a planned failover, completes it, or cancels it for a reason.
@@ -19941,6 +19989,7 @@ type QuorumSet struct {
 	Mode          QuorumMode             `protobuf:"varint,1,opt,name=mode,proto3,enum=quorate.cluster.v1.QuorumMode" json:"mode,omitempty"`
 	WitnessDisk   string                 `protobuf:"bytes,2,opt,name=witness_disk,json=witnessDisk,proto3" json:"witness_disk,omitempty"`
 	Why           string                 `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	WitnessShare  string                 `protobuf:"bytes,110,opt,name=witness_share,json=witnessShare,proto3" json:"witness_share,omitempty"` // directory
 	Claim         uint64                 `protobuf:"varint,111,opt,name=claim,proto3" json:"claim,omitempty"`                                  // the claim on the disk, if any
 	unknownFields protoimpl.UnknownFields
@@ -19996,6 +20045,13 @@ func (x *QuorumSet) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *QuorumSet) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
 }
 
 func (x *QuorumSet) GetWitnessShare() string {
@@ -26878,12 +26934,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04days\x18\x03 \x01(\rR\x04days\x12\x14\n" +
 	"\x05weeks\x18\x04 \x01(\rR\x05weeks\x12\x16\n" +
 	"\x06months\x18\x05 \x01(\rR\x06months\x12\x14\n" +
-	"\x05years\x18\x06 \x01(\rR\x05years\"\x8d\x05\n" +
+	"\x05years\x18\x06 \x01(\rR\x05years\"\xb7\x06\n" +
 	"\aBackups\x121\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1d.quorate.cluster.v1.BackupJobR\x04jobs\x12;\n" +
 	"\aattempt\x18\x02 \x01(\v2!.quorate.cluster.v1.BackupAttemptR\aattempt\x12?\n" +
 	"\x06latest\x18\x03 \x03(\v2'.quorate.cluster.v1.Backups.LatestEntryR\x06latest\x12?\n" +
-	"\x06failed\x18\x04 \x03(\v2'.quorate.cluster.v1.Backups.FailedEntryR\x06failed\x12\x19\n" +
+	"\x06failed\x18\x04 \x03(\v2'.quorate.cluster.v1.Backups.FailedEntryR\x06failed\x12V\n" +
+	"\fcoded_failed\x18\xbc\x17 \x03(\v2,.quorate.cluster.v1.Backups.CodedFailedEntryB\x04\x88\xb5\x18\x11R\vcodedFailed\x12\x19\n" +
 	"\badded_ms\x18\x05 \x01(\x03R\aaddedMs\x12\x18\n" +
 	"\adamaged\x18\x06 \x03(\tR\adamaged\x12 \n" +
 	"\bnamed_ms\x18\xc8\v \x01(\x03B\x04\x88\xb5\x18\x10R\anamedMs\x12F\n" +
@@ -26893,7 +26950,10 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.BackupPointR\x05value:\x028\x01\x1a9\n" +
 	"\vFailedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aZ\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aP\n" +
+	"\x10CodedFailedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12&\n" +
+	"\x05value\x18\x02 \x01(\v2\x10.quorate.MessageR\x05value:\x028\x01\x1aZ\n" +
 	"\vChecksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x125\n" +
 	"\x05value\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.BackupCheckR\x05value:\x028\x01\"\x8f\x04\n" +
@@ -27176,12 +27236,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"ConsoleKey\x12\x18\n" +
 	"\x04seed\x18\x01 \x01(\fB\x04\xa0\xb6\x18\x01R\x04seed\x12\x1c\n" +
-	"\tauthority\x18\x02 \x01(\x04R\tauthority\"j\n" +
+	"\tauthority\x18\x02 \x01(\x04R\tauthority\"\xa6\x01\n" +
 	"\x0eAccountRecheck\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\fR\x05stamp\x12\x16\n" +
 	"\x06groups\x18\x03 \x03(\tR\x06groups\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"e\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xbc\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\"e\n" +
 	"\x10UserDirectorySet\x12?\n" +
 	"\tdirectory\x18\x01 \x01(\v2!.quorate.cluster.v1.UserDirectoryR\tdirectory\x12\x10\n" +
 	"\x03add\x18\x02 \x01(\bR\x03add\")\n" +
@@ -27760,7 +27821,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x02by\x18\t \x01(\v2\x1b.quorate.cluster.v1.SavedByR\x02by\x12\x12\n" +
 	"\x04move\x18\n" +
 	" \x01(\x04R\x04move\x12\x1d\n" +
-	"\x06revert\x18\xe8\a \x01(\x04B\x04\x88\xb5\x18\rR\x06revert\"\xf5\x05\n" +
+	"\x06revert\x18\xe8\a \x01(\x04B\x04\x88\xb5\x18\rR\x06revert\"\xb8\x06\n" +
 	"\vCheckpoints\x122\n" +
 	"\x04list\x18\x01 \x03(\v2\x1e.quorate.cluster.v1.CheckpointR\x04list\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\x04R\acurrent\x12\x10\n" +
@@ -27776,7 +27837,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	" \x01(\v2%.quorate.cluster.v1.CheckpointRequestR\arequest\x12\x16\n" +
 	"\x06failed\x18\v \x01(\x04R\x06failed\x12\x1d\n" +
 	"\n" +
-	"failed_why\x18\f \x01(\tR\tfailedWhy\x12\x14\n" +
+	"failed_why\x18\f \x01(\tR\tfailedWhy\x12A\n" +
+	"\x10coded_failed_why\x18\xc4\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\x0ecodedFailedWhy\x12\x14\n" +
 	"\x05fault\x18\r \x01(\tR\x05fault\x128\n" +
 	"\vcoded_fault\x18\xc5\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\n" +
 	"codedFault\x12\x19\n" +
@@ -28147,22 +28209,24 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	" \x01(\v2#.quorate.cluster.v1.LeftoverRemovedB\x04\x88\xb5\x18\x10H\x00R\x0fleftoverRemoved\x12R\n" +
 	"\x0edirectory_seen\x18\xc8\v \x01(\v2\".quorate.cluster.v1.KnownDirectoryB\x04\x88\xb5\x18\x10H\x00R\rdirectorySeen\x12K\n" +
 	"\fvolume_unmap\x18\xfa\v \x01(\v2\x1f.quorate.cluster.v1.VolumeUnmapB\x04\x88\xb5\x18\x10H\x00R\vvolumeUnmapB\x06\n" +
-	"\x04kindJ\x04\b3\x104\"\xde\x01\n" +
+	"\x04kindJ\x04\b3\x104\"\x9a\x02\n" +
 	"\tTaskBegin\x12;\n" +
 	"\toperation\x18\x01 \x01(\x0e2\x1d.quorate.cluster.v1.OperationR\toperation\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x19\n" +
 	"\bnew_name\x18\x03 \x01(\tR\anewName\x12\x16\n" +
-	"\x06detail\x18\x04 \x01(\tR\x06detail\x12\x12\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detail\x12:\n" +
+	"\fcoded_detail\x18\xbc\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedDetail\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\x04R\x04node\x12\x1d\n" +
 	"\n" +
 	"node_epoch\x18\x06 \x01(\x04R\tnodeEpoch\x12\x14\n" +
 	"\x05token\x18\a \x01(\x04R\x05token\"\x1c\n" +
 	"\n" +
 	"TaskCommit\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\"O\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\"\x8b\x01\n" +
 	"\aTaskEnd\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12:\n" +
+	"\fcoded_reason\x18\xba\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\x12\x1c\n" +
 	"\tcancelled\x18\x03 \x01(\bR\tcancelled\"2\n" +
 	"\n" +
 	"TaskCancel\x12\x0e\n" +
@@ -28289,13 +28353,15 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"ReplicaDue\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\"'\n" +
 	"\vReplicaLate\x12\x18\n" +
-	"\amachine\x18\x01 \x01(\tR\amachine\"\xc2\x01\n" +
+	"\amachine\x18\x01 \x01(\tR\amachine\"\xfc\x01\n" +
 	"\x0eReplicaReceive\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\tR\x04peer\x12=\n" +
 	"\amachine\x18\x02 \x01(\v2#.quorate.cluster.v1.ReplicaStandingR\amachine\x125\n" +
 	"\x05point\x18\x03 \x01(\v2\x1f.quorate.cluster.v1.BackupPointR\x05point\x12\x10\n" +
 	"\x03off\x18\x04 \x01(\bR\x03off\x12\x14\n" +
-	"\x05fault\x18\x05 \x01(\tR\x05fault\"\x90\x01\n" +
+	"\x05fault\x18\x05 \x01(\tR\x05fault\x128\n" +
+	"\vcoded_fault\x18\xbd\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\n" +
+	"codedFault\"\x90\x01\n" +
 	"\fReplicaLeave\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\bR\x04done\x12\x16\n" +
@@ -28384,11 +28450,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05claim\x18\x02 \x01(\v2\x19.quorate.cluster.v1.ClaimR\x05claim\x12\x18\n" +
 	"\arelease\x18\x03 \x01(\bR\arelease\"#\n" +
 	"\tPortalAdd\x12\x16\n" +
-	"\x06portal\x18\x01 \x01(\tR\x06portal\"\xaf\x01\n" +
+	"\x06portal\x18\x01 \x01(\tR\x06portal\"\xe5\x01\n" +
 	"\tQuorumSet\x122\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x1e.quorate.cluster.v1.QuorumModeR\x04mode\x12!\n" +
 	"\fwitness_disk\x18\x02 \x01(\tR\vwitnessDisk\x12\x10\n" +
-	"\x03why\x18\x03 \x01(\tR\x03why\x12#\n" +
+	"\x03why\x18\x03 \x01(\tR\x03why\x124\n" +
+	"\tcoded_why\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\bcodedWhy\x12#\n" +
 	"\rwitness_share\x18n \x01(\tR\fwitnessShare\x12\x14\n" +
 	"\x05claim\x18o \x01(\x04R\x05claim\"Y\n" +
 	"\rWitnessHosted\x12\x12\n" +
@@ -29090,7 +29157,7 @@ func file_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 26)
-var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 327)
+var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 328)
 var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(Operation)(0),                        // 0: quorate.cluster.v1.Operation
 	(TaskOutcome)(0),                      // 1: quorate.cluster.v1.TaskOutcome
@@ -29432,23 +29499,24 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	nil,                                   // 337: quorate.cluster.v1.BackupSchedule.RemovedEntry
 	nil,                                   // 338: quorate.cluster.v1.Backups.LatestEntry
 	nil,                                   // 339: quorate.cluster.v1.Backups.FailedEntry
-	nil,                                   // 340: quorate.cluster.v1.Backups.ChecksEntry
-	nil,                                   // 341: quorate.cluster.v1.VirtualNetwork.NodesEntry
-	nil,                                   // 342: quorate.cluster.v1.PowerSwitch.OptionsEntry
-	nil,                                   // 343: quorate.cluster.v1.Drain.SetbacksEntry
-	nil,                                   // 344: quorate.cluster.v1.Returning.SetbacksEntry
-	nil,                                   // 345: quorate.cluster.v1.Bridges.NetworksEntry
-	nil,                                   // 346: quorate.cluster.v1.Disk.NodeUrlsEntry
-	nil,                                   // 347: quorate.cluster.v1.Volume.StatusEntry
-	nil,                                   // 348: quorate.cluster.v1.Resource.SettingsEntry
-	nil,                                   // 349: quorate.cluster.v1.Shutdown.AwaitedEntry
-	nil,                                   // 350: quorate.cluster.v1.Fill.NamesEntry
-	nil,                                   // 351: quorate.cluster.v1.ImportSource.ImagesEntry
-	nil,                                   // 352: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*messagepb.Message)(nil),             // 353: quorate.Message
-	(*descriptorpb.FieldOptions)(nil),     // 354: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 355: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 356: google.protobuf.MessageOptions
+	nil,                                   // 340: quorate.cluster.v1.Backups.CodedFailedEntry
+	nil,                                   // 341: quorate.cluster.v1.Backups.ChecksEntry
+	nil,                                   // 342: quorate.cluster.v1.VirtualNetwork.NodesEntry
+	nil,                                   // 343: quorate.cluster.v1.PowerSwitch.OptionsEntry
+	nil,                                   // 344: quorate.cluster.v1.Drain.SetbacksEntry
+	nil,                                   // 345: quorate.cluster.v1.Returning.SetbacksEntry
+	nil,                                   // 346: quorate.cluster.v1.Bridges.NetworksEntry
+	nil,                                   // 347: quorate.cluster.v1.Disk.NodeUrlsEntry
+	nil,                                   // 348: quorate.cluster.v1.Volume.StatusEntry
+	nil,                                   // 349: quorate.cluster.v1.Resource.SettingsEntry
+	nil,                                   // 350: quorate.cluster.v1.Shutdown.AwaitedEntry
+	nil,                                   // 351: quorate.cluster.v1.Fill.NamesEntry
+	nil,                                   // 352: quorate.cluster.v1.ImportSource.ImagesEntry
+	nil,                                   // 353: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	(*messagepb.Message)(nil),             // 354: quorate.Message
+	(*descriptorpb.FieldOptions)(nil),     // 355: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 356: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 357: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	54,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
@@ -29485,9 +29553,9 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	336, // 31: quorate.cluster.v1.State.sessions:type_name -> quorate.cluster.v1.State.SessionsEntry
 	75,  // 32: quorate.cluster.v1.State.console_key:type_name -> quorate.cluster.v1.ConsoleKey
 	0,   // 33: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
-	353, // 34: quorate.cluster.v1.Task.coded_detail:type_name -> quorate.Message
+	354, // 34: quorate.cluster.v1.Task.coded_detail:type_name -> quorate.Message
 	1,   // 35: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
-	353, // 36: quorate.cluster.v1.Task.coded_reason:type_name -> quorate.Message
+	354, // 36: quorate.cluster.v1.Task.coded_reason:type_name -> quorate.Message
 	27,  // 37: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
 	31,  // 38: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
 	32,  // 39: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
@@ -29497,471 +29565,479 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	40,  // 43: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
 	337, // 44: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
 	37,  // 45: quorate.cluster.v1.BackupSchedule.verification:type_name -> quorate.cluster.v1.BackupVerification
-	353, // 46: quorate.cluster.v1.BackupCheck.coded_fault:type_name -> quorate.Message
+	354, // 46: quorate.cluster.v1.BackupCheck.coded_fault:type_name -> quorate.Message
 	42,  // 47: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
 	43,  // 48: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
 	338, // 49: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
 	339, // 50: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
-	340, // 51: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
-	353, // 52: quorate.cluster.v1.BackupJob.coded_reason:type_name -> quorate.Message
-	2,   // 53: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
-	44,  // 54: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
-	353, // 55: quorate.cluster.v1.BackupAttempt.coded_interrupted:type_name -> quorate.Message
-	353, // 56: quorate.cluster.v1.Peer.coded_silent:type_name -> quorate.Message
-	45,  // 57: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
-	3,   // 58: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
-	44,  // 59: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
-	353, // 60: quorate.cluster.v1.Replica.coded_fault:type_name -> quorate.Message
-	3,   // 61: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
-	353, // 62: quorate.cluster.v1.FailoverRecord.coded_reason:type_name -> quorate.Message
-	50,  // 63: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
-	52,  // 64: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
-	50,  // 65: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
-	53,  // 66: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
-	12,  // 67: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
-	50,  // 68: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
-	50,  // 69: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
-	50,  // 70: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
-	50,  // 71: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
-	89,  // 72: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
-	88,  // 73: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
-	86,  // 74: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
-	87,  // 75: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
-	83,  // 76: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
-	81,  // 77: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
-	55,  // 78: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
-	138, // 79: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
-	56,  // 80: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
-	80,  // 81: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
-	4,   // 82: quorate.cluster.v1.Grant.role:type_name -> quorate.cluster.v1.UserRole
-	59,  // 83: quorate.cluster.v1.Account.second_factor:type_name -> quorate.cluster.v1.SecondFactor
-	57,  // 84: quorate.cluster.v1.Account.grants:type_name -> quorate.cluster.v1.Grant
-	61,  // 85: quorate.cluster.v1.UserDirectory.ldap:type_name -> quorate.cluster.v1.LdapSettings
-	62,  // 86: quorate.cluster.v1.UserDirectory.oidc:type_name -> quorate.cluster.v1.OidcSettings
-	63,  // 87: quorate.cluster.v1.UserDirectory.groups:type_name -> quorate.cluster.v1.DirectoryGroup
-	57,  // 88: quorate.cluster.v1.DirectoryGroup.grants:type_name -> quorate.cluster.v1.Grant
-	58,  // 89: quorate.cluster.v1.AccountAdd.account:type_name -> quorate.cluster.v1.Account
-	57,  // 90: quorate.cluster.v1.AccountSet.grants:type_name -> quorate.cluster.v1.Grant
-	59,  // 91: quorate.cluster.v1.AccountSet.second_factor:type_name -> quorate.cluster.v1.SecondFactor
-	58,  // 92: quorate.cluster.v1.AccountSignIn.account:type_name -> quorate.cluster.v1.Account
-	4,   // 93: quorate.cluster.v1.SignInPolicy.second_factor_from:type_name -> quorate.cluster.v1.UserRole
-	69,  // 94: quorate.cluster.v1.SignInPolicySet.policy:type_name -> quorate.cluster.v1.SignInPolicy
-	71,  // 95: quorate.cluster.v1.UserSessions.open:type_name -> quorate.cluster.v1.Session
-	71,  // 96: quorate.cluster.v1.SessionsSeen.sessions:type_name -> quorate.cluster.v1.Session
-	60,  // 97: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
-	63,  // 98: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
-	4,   // 99: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
-	57,  // 100: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
-	5,   // 101: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
-	353, // 102: quorate.cluster.v1.Update.coded_why:type_name -> quorate.Message
-	11,  // 103: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
-	82,  // 104: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
-	6,   // 105: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
-	7,   // 106: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
-	84,  // 107: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
-	85,  // 108: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
-	8,   // 109: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
-	90,  // 110: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
-	9,   // 111: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
-	341, // 112: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
-	99,  // 113: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	10,  // 114: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
-	110, // 115: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
-	100, // 116: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
-	98,  // 117: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
-	95,  // 118: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
-	97,  // 119: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
-	94,  // 120: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
-	342, // 121: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
-	11,  // 122: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	353, // 123: quorate.cluster.v1.Drain.coded_waits:type_name -> quorate.Message
-	343, // 124: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	353, // 125: quorate.cluster.v1.Setback.coded_why:type_name -> quorate.Message
-	344, // 126: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
-	108, // 127: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
-	106, // 128: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
-	105, // 129: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
-	104, // 130: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
-	103, // 131: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
-	102, // 132: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
-	101, // 133: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
-	107, // 134: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
-	345, // 135: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
-	12,  // 136: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
-	353, // 137: quorate.cluster.v1.Fence.coded_reason:type_name -> quorate.Message
-	109, // 138: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
-	13,  // 139: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
-	353, // 140: quorate.cluster.v1.Quorum.coded_why:type_name -> quorate.Message
-	14,  // 141: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
-	346, // 142: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
-	113, // 143: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
-	347, // 144: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
-	116, // 145: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
-	115, // 146: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
-	353, // 147: quorate.cluster.v1.VolumeStatus.coded_reason:type_name -> quorate.Message
-	119, // 148: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
-	118, // 149: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
-	15,  // 150: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
-	152, // 151: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
-	154, // 152: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
-	150, // 153: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
-	151, // 154: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
-	131, // 155: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
-	144, // 156: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
-	353, // 157: quorate.cluster.v1.Group.coded_not_saved:type_name -> quorate.Message
-	129, // 158: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	128, // 159: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
-	124, // 160: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
-	41,  // 161: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
-	122, // 162: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
-	123, // 163: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
-	153, // 164: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
-	145, // 165: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	313, // 166: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	132, // 167: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
-	136, // 168: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
-	17,  // 169: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
-	18,  // 170: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
-	18,  // 171: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
-	18,  // 172: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
-	353, // 173: quorate.cluster.v1.GuestHealth.coded_detail:type_name -> quorate.Message
-	18,  // 174: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
-	17,  // 175: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	348, // 176: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
-	125, // 177: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
-	126, // 178: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
-	353, // 179: quorate.cluster.v1.ResourceStatus.coded_detail:type_name -> quorate.Message
-	353, // 180: quorate.cluster.v1.ResourceStatus.coded_fault:type_name -> quorate.Message
-	353, // 181: quorate.cluster.v1.ResourceStatus.coded_unstopped:type_name -> quorate.Message
-	19,  // 182: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
-	20,  // 183: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
-	121, // 184: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
-	21,  // 185: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
-	0,   // 186: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
-	0,   // 187: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
-	0,   // 188: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
-	136, // 189: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
-	22,  // 190: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	349, // 191: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
-	22,  // 192: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	353, // 193: quorate.cluster.v1.SavedState.coded_fault:type_name -> quorate.Message
-	149, // 194: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
-	146, // 195: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
-	147, // 196: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	271, // 197: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
-	148, // 198: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
-	353, // 199: quorate.cluster.v1.Checkpoints.coded_fault:type_name -> quorate.Message
-	275, // 200: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
-	144, // 201: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
-	23,  // 202: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
-	353, // 203: quorate.cluster.v1.StorageMove.coded_reason:type_name -> quorate.Message
-	16,  // 204: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
-	353, // 205: quorate.cluster.v1.GroupStatus.coded_detail:type_name -> quorate.Message
-	151, // 206: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
-	127, // 207: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
-	153, // 208: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
-	153, // 209: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
-	24,  // 210: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
-	151, // 211: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
-	90,  // 212: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
-	353, // 213: quorate.cluster.v1.Event.coded_text:type_name -> quorate.Message
-	157, // 214: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
-	25,  // 215: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
-	353, // 216: quorate.cluster.v1.Result.coded_message:type_name -> quorate.Message
-	204, // 217: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
-	208, // 218: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
-	209, // 219: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
-	214, // 220: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
-	215, // 221: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
-	205, // 222: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
-	216, // 223: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
-	219, // 224: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
-	220, // 225: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
-	218, // 226: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
-	222, // 227: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
-	223, // 228: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
-	224, // 229: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
-	225, // 230: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
-	207, // 231: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
-	234, // 232: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
-	253, // 233: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
-	254, // 234: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
-	255, // 235: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
-	256, // 236: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
-	280, // 237: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
-	288, // 238: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
-	289, // 239: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
-	290, // 240: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
-	291, // 241: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
-	221, // 242: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
-	206, // 243: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
-	292, // 244: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
-	294, // 245: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
-	295, // 246: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
-	296, // 247: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
-	203, // 248: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
-	217, // 249: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
-	226, // 250: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
-	227, // 251: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
-	233, // 252: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
-	228, // 253: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
-	229, // 254: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
-	230, // 255: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
-	281, // 256: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
-	282, // 257: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
-	283, // 258: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
-	284, // 259: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
-	285, // 260: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
-	286, // 261: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
-	287, // 262: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
-	231, // 263: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
-	257, // 264: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
-	258, // 265: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
-	259, // 266: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
-	260, // 267: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
-	261, // 268: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
-	279, // 269: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
-	278, // 270: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
-	184, // 271: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
-	185, // 272: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
-	186, // 273: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
-	187, // 274: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
-	188, // 275: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
-	189, // 276: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
-	190, // 277: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
-	191, // 278: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
-	192, // 279: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
-	193, // 280: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
-	194, // 281: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
-	195, // 282: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
-	196, // 283: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
-	197, // 284: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
-	262, // 285: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
-	263, // 286: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
-	264, // 287: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
-	265, // 288: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
-	266, // 289: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
-	269, // 290: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
-	270, // 291: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
-	277, // 292: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
-	276, // 293: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
-	180, // 294: quorate.cluster.v1.Command.backup_checked:type_name -> quorate.cluster.v1.BackupChecked
-	181, // 295: quorate.cluster.v1.Command.backup_reporting_set:type_name -> quorate.cluster.v1.BackupReportingSet
-	182, // 296: quorate.cluster.v1.Command.backup_report:type_name -> quorate.cluster.v1.BackupReport
-	297, // 297: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
-	301, // 298: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
-	302, // 299: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
-	303, // 300: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
-	304, // 301: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
-	305, // 302: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
-	306, // 303: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
-	307, // 304: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
-	308, // 305: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
-	309, // 306: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
-	310, // 307: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
-	311, // 308: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
-	235, // 309: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
-	240, // 310: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
-	241, // 311: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
-	242, // 312: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
-	252, // 313: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
-	243, // 314: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
-	244, // 315: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
-	245, // 316: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
-	246, // 317: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
-	247, // 318: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
-	248, // 319: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
-	249, // 320: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
-	250, // 321: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
-	251, // 322: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
-	210, // 323: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
-	211, // 324: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
-	213, // 325: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
-	212, // 326: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
-	236, // 327: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
-	237, // 328: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
-	238, // 329: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
-	239, // 330: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
-	198, // 331: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
-	199, // 332: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
-	200, // 333: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
-	201, // 334: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
-	202, // 335: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
-	167, // 336: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
-	168, // 337: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
-	169, // 338: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
-	170, // 339: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
-	171, // 340: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
-	172, // 341: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
-	173, // 342: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
-	174, // 343: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
-	175, // 344: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
-	176, // 345: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
-	177, // 346: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
-	178, // 347: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
-	183, // 348: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
-	179, // 349: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
-	300, // 350: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
-	312, // 351: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
-	64,  // 352: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
-	65,  // 353: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
-	66,  // 354: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
-	67,  // 355: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
-	76,  // 356: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
-	77,  // 357: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
-	78,  // 358: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
-	79,  // 359: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
-	70,  // 360: quorate.cluster.v1.Command.sign_in_policy_set:type_name -> quorate.cluster.v1.SignInPolicySet
-	73,  // 361: quorate.cluster.v1.Command.sessions_seen:type_name -> quorate.cluster.v1.SessionsSeen
-	74,  // 362: quorate.cluster.v1.Command.access_end:type_name -> quorate.cluster.v1.AccessEnd
-	68,  // 363: quorate.cluster.v1.Command.account_wrong_codes:type_name -> quorate.cluster.v1.AccountWrongCodes
-	75,  // 364: quorate.cluster.v1.Command.console_key_set:type_name -> quorate.cluster.v1.ConsoleKey
-	133, // 365: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
-	134, // 366: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
-	316, // 367: quorate.cluster.v1.Command.quota_set:type_name -> quorate.cluster.v1.Quota
-	317, // 368: quorate.cluster.v1.Command.quota_remove:type_name -> quorate.cluster.v1.QuotaRemove
-	318, // 369: quorate.cluster.v1.Command.quota_reserve:type_name -> quorate.cluster.v1.QuotaReservation
-	319, // 370: quorate.cluster.v1.Command.quota_release:type_name -> quorate.cluster.v1.QuotaRelease
-	135, // 371: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
-	137, // 372: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
-	139, // 373: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
-	140, // 374: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
-	141, // 375: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
-	142, // 376: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
-	143, // 377: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
-	314, // 378: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
-	320, // 379: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
-	315, // 380: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
-	159, // 381: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
-	160, // 382: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
-	161, // 383: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
-	162, // 384: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
-	163, // 385: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
-	165, // 386: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
-	166, // 387: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
-	299, // 388: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
-	232, // 389: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
-	0,   // 390: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
-	164, // 391: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
-	30,  // 392: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
-	32,  // 393: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	34,  // 394: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	36,  // 395: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
-	44,  // 396: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	353, // 397: quorate.cluster.v1.BackupEnd.coded_reason:type_name -> quorate.Message
-	38,  // 398: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
-	39,  // 399: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
-	353, // 400: quorate.cluster.v1.BackupReport.coded_summary:type_name -> quorate.Message
-	44,  // 401: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	46,  // 402: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	45,  // 403: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	49,  // 404: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	353, // 405: quorate.cluster.v1.PeerHeard.coded_silent:type_name -> quorate.Message
-	49,  // 406: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	44,  // 407: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	353, // 408: quorate.cluster.v1.ReplicaLeave.coded_cancel:type_name -> quorate.Message
-	48,  // 409: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	80,  // 410: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	93,  // 411: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	353, // 412: quorate.cluster.v1.NodeDown.coded_reason:type_name -> quorate.Message
-	109, // 413: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	94,  // 414: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	353, // 415: quorate.cluster.v1.PowerCut.coded_reason:type_name -> quorate.Message
-	353, // 416: quorate.cluster.v1.PowerFailed.coded_why:type_name -> quorate.Message
-	100, // 417: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	99,  // 418: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	112, // 419: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	113, // 420: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	13,  // 421: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	353, // 422: quorate.cluster.v1.VolumeAssign.coded_reason:type_name -> quorate.Message
-	117, // 423: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	115, // 424: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
-	353, // 425: quorate.cluster.v1.VolumeMove.coded_reason:type_name -> quorate.Message
-	120, // 426: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	145, // 427: quorate.cluster.v1.GroupAdd.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	129, // 428: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	124, // 429: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	122, // 430: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	17,  // 431: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	353, // 432: quorate.cluster.v1.GroupAnswer.coded_why:type_name -> quorate.Message
-	130, // 433: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	86,  // 434: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	83,  // 435: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	81,  // 436: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 437: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 438: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	353, // 439: quorate.cluster.v1.UpdateEnd.coded_why:type_name -> quorate.Message
-	353, // 440: quorate.cluster.v1.UpdateRan.coded_fault:type_name -> quorate.Message
-	87,  // 441: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	15,  // 442: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	153, // 443: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	353, // 444: quorate.cluster.v1.GroupAssign.coded_reason:type_name -> quorate.Message
-	152, // 445: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	149, // 446: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	353, // 447: quorate.cluster.v1.GroupSaveEnd.coded_reason:type_name -> quorate.Message
-	267, // 448: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	268, // 449: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	147, // 450: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	144, // 451: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	353, // 452: quorate.cluster.v1.CheckpointsEnd.coded_fault:type_name -> quorate.Message
-	145, // 453: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	272, // 454: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
-	350, // 455: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
-	273, // 456: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
-	351, // 457: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
-	353, // 458: quorate.cluster.v1.FillProgress.coded_fault:type_name -> quorate.Message
-	275, // 459: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
-	353, // 460: quorate.cluster.v1.GroupMove.coded_reason:type_name -> quorate.Message
-	90,  // 461: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	353, // 462: quorate.cluster.v1.MigrationStart.coded_balance:type_name -> quorate.Message
-	89,  // 463: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	353, // 464: quorate.cluster.v1.StorageMoveFail.coded_reason:type_name -> quorate.Message
-	353, // 465: quorate.cluster.v1.MigrationEnd.coded_reason:type_name -> quorate.Message
-	353, // 466: quorate.cluster.v1.MigrationCancel.coded_reason:type_name -> quorate.Message
-	353, // 467: quorate.cluster.v1.Note.coded_text:type_name -> quorate.Message
-	9,   // 468: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	293, // 469: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	98,  // 470: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	352, // 471: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	298, // 472: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 473: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	353, // 474: quorate.cluster.v1.DrainWaits.coded_why:type_name -> quorate.Message
-	353, // 475: quorate.cluster.v1.NodeHeld.coded_reason:type_name -> quorate.Message
-	313, // 476: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	19,  // 477: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
-	93,  // 478: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	112, // 479: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	114, // 480: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	120, // 481: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	91,  // 482: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	92,  // 483: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	130, // 484: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	30,  // 485: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	45,  // 486: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	48,  // 487: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	34,  // 488: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	36,  // 489: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	28,  // 490: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	58,  // 491: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
-	60,  // 492: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
-	72,  // 493: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
-	44,  // 494: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	38,  // 495: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
-	96,  // 496: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	96,  // 497: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	117, // 498: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	274, // 499: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
-	354, // 500: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	354, // 501: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	354, // 502: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	355, // 503: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	355, // 504: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	356, // 505: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	506, // [506:506] is the sub-list for method output_type
-	506, // [506:506] is the sub-list for method input_type
-	506, // [506:506] is the sub-list for extension type_name
-	500, // [500:506] is the sub-list for extension extendee
-	0,   // [0:500] is the sub-list for field type_name
+	340, // 51: quorate.cluster.v1.Backups.coded_failed:type_name -> quorate.cluster.v1.Backups.CodedFailedEntry
+	341, // 52: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
+	354, // 53: quorate.cluster.v1.BackupJob.coded_reason:type_name -> quorate.Message
+	2,   // 54: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
+	44,  // 55: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
+	354, // 56: quorate.cluster.v1.BackupAttempt.coded_interrupted:type_name -> quorate.Message
+	354, // 57: quorate.cluster.v1.Peer.coded_silent:type_name -> quorate.Message
+	45,  // 58: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
+	3,   // 59: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
+	44,  // 60: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
+	354, // 61: quorate.cluster.v1.Replica.coded_fault:type_name -> quorate.Message
+	3,   // 62: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
+	354, // 63: quorate.cluster.v1.FailoverRecord.coded_reason:type_name -> quorate.Message
+	50,  // 64: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
+	52,  // 65: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
+	50,  // 66: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
+	53,  // 67: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
+	12,  // 68: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
+	50,  // 69: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
+	50,  // 70: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
+	50,  // 71: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
+	50,  // 72: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
+	89,  // 73: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
+	88,  // 74: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
+	86,  // 75: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
+	87,  // 76: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
+	83,  // 77: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
+	81,  // 78: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
+	55,  // 79: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
+	138, // 80: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
+	56,  // 81: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
+	80,  // 82: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
+	4,   // 83: quorate.cluster.v1.Grant.role:type_name -> quorate.cluster.v1.UserRole
+	59,  // 84: quorate.cluster.v1.Account.second_factor:type_name -> quorate.cluster.v1.SecondFactor
+	57,  // 85: quorate.cluster.v1.Account.grants:type_name -> quorate.cluster.v1.Grant
+	61,  // 86: quorate.cluster.v1.UserDirectory.ldap:type_name -> quorate.cluster.v1.LdapSettings
+	62,  // 87: quorate.cluster.v1.UserDirectory.oidc:type_name -> quorate.cluster.v1.OidcSettings
+	63,  // 88: quorate.cluster.v1.UserDirectory.groups:type_name -> quorate.cluster.v1.DirectoryGroup
+	57,  // 89: quorate.cluster.v1.DirectoryGroup.grants:type_name -> quorate.cluster.v1.Grant
+	58,  // 90: quorate.cluster.v1.AccountAdd.account:type_name -> quorate.cluster.v1.Account
+	57,  // 91: quorate.cluster.v1.AccountSet.grants:type_name -> quorate.cluster.v1.Grant
+	59,  // 92: quorate.cluster.v1.AccountSet.second_factor:type_name -> quorate.cluster.v1.SecondFactor
+	58,  // 93: quorate.cluster.v1.AccountSignIn.account:type_name -> quorate.cluster.v1.Account
+	4,   // 94: quorate.cluster.v1.SignInPolicy.second_factor_from:type_name -> quorate.cluster.v1.UserRole
+	69,  // 95: quorate.cluster.v1.SignInPolicySet.policy:type_name -> quorate.cluster.v1.SignInPolicy
+	71,  // 96: quorate.cluster.v1.UserSessions.open:type_name -> quorate.cluster.v1.Session
+	71,  // 97: quorate.cluster.v1.SessionsSeen.sessions:type_name -> quorate.cluster.v1.Session
+	354, // 98: quorate.cluster.v1.AccountRecheck.coded_reason:type_name -> quorate.Message
+	60,  // 99: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
+	63,  // 100: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
+	4,   // 101: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
+	57,  // 102: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
+	5,   // 103: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
+	354, // 104: quorate.cluster.v1.Update.coded_why:type_name -> quorate.Message
+	11,  // 105: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
+	82,  // 106: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
+	6,   // 107: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
+	7,   // 108: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
+	84,  // 109: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
+	85,  // 110: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
+	8,   // 111: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
+	90,  // 112: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
+	9,   // 113: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
+	342, // 114: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
+	99,  // 115: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	10,  // 116: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
+	110, // 117: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
+	100, // 118: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
+	98,  // 119: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
+	95,  // 120: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
+	97,  // 121: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
+	94,  // 122: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
+	343, // 123: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
+	11,  // 124: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
+	354, // 125: quorate.cluster.v1.Drain.coded_waits:type_name -> quorate.Message
+	344, // 126: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
+	354, // 127: quorate.cluster.v1.Setback.coded_why:type_name -> quorate.Message
+	345, // 128: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
+	108, // 129: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
+	106, // 130: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
+	105, // 131: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
+	104, // 132: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
+	103, // 133: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
+	102, // 134: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
+	101, // 135: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
+	107, // 136: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
+	346, // 137: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
+	12,  // 138: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
+	354, // 139: quorate.cluster.v1.Fence.coded_reason:type_name -> quorate.Message
+	109, // 140: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
+	13,  // 141: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
+	354, // 142: quorate.cluster.v1.Quorum.coded_why:type_name -> quorate.Message
+	14,  // 143: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
+	347, // 144: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
+	113, // 145: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
+	348, // 146: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
+	116, // 147: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
+	115, // 148: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
+	354, // 149: quorate.cluster.v1.VolumeStatus.coded_reason:type_name -> quorate.Message
+	119, // 150: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
+	118, // 151: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
+	15,  // 152: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
+	152, // 153: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
+	154, // 154: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
+	150, // 155: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
+	151, // 156: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
+	131, // 157: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
+	144, // 158: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
+	354, // 159: quorate.cluster.v1.Group.coded_not_saved:type_name -> quorate.Message
+	129, // 160: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	128, // 161: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
+	124, // 162: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
+	41,  // 163: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
+	122, // 164: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
+	123, // 165: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
+	153, // 166: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
+	145, // 167: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	313, // 168: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	132, // 169: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
+	136, // 170: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
+	17,  // 171: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
+	18,  // 172: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
+	18,  // 173: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
+	18,  // 174: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
+	354, // 175: quorate.cluster.v1.GuestHealth.coded_detail:type_name -> quorate.Message
+	18,  // 176: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
+	17,  // 177: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	349, // 178: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
+	125, // 179: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
+	126, // 180: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
+	354, // 181: quorate.cluster.v1.ResourceStatus.coded_detail:type_name -> quorate.Message
+	354, // 182: quorate.cluster.v1.ResourceStatus.coded_fault:type_name -> quorate.Message
+	354, // 183: quorate.cluster.v1.ResourceStatus.coded_unstopped:type_name -> quorate.Message
+	19,  // 184: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
+	20,  // 185: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
+	121, // 186: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
+	21,  // 187: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
+	0,   // 188: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 189: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 190: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
+	136, // 191: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
+	22,  // 192: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	350, // 193: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
+	22,  // 194: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	354, // 195: quorate.cluster.v1.SavedState.coded_fault:type_name -> quorate.Message
+	149, // 196: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
+	146, // 197: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
+	147, // 198: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	271, // 199: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
+	148, // 200: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
+	354, // 201: quorate.cluster.v1.Checkpoints.coded_failed_why:type_name -> quorate.Message
+	354, // 202: quorate.cluster.v1.Checkpoints.coded_fault:type_name -> quorate.Message
+	275, // 203: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
+	144, // 204: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
+	23,  // 205: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
+	354, // 206: quorate.cluster.v1.StorageMove.coded_reason:type_name -> quorate.Message
+	16,  // 207: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
+	354, // 208: quorate.cluster.v1.GroupStatus.coded_detail:type_name -> quorate.Message
+	151, // 209: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
+	127, // 210: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
+	153, // 211: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
+	153, // 212: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
+	24,  // 213: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
+	151, // 214: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
+	90,  // 215: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
+	354, // 216: quorate.cluster.v1.Event.coded_text:type_name -> quorate.Message
+	157, // 217: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
+	25,  // 218: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
+	354, // 219: quorate.cluster.v1.Result.coded_message:type_name -> quorate.Message
+	204, // 220: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
+	208, // 221: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
+	209, // 222: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
+	214, // 223: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
+	215, // 224: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
+	205, // 225: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
+	216, // 226: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
+	219, // 227: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
+	220, // 228: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
+	218, // 229: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
+	222, // 230: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
+	223, // 231: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
+	224, // 232: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
+	225, // 233: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
+	207, // 234: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
+	234, // 235: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
+	253, // 236: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
+	254, // 237: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
+	255, // 238: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
+	256, // 239: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
+	280, // 240: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
+	288, // 241: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
+	289, // 242: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
+	290, // 243: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
+	291, // 244: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
+	221, // 245: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
+	206, // 246: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
+	292, // 247: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
+	294, // 248: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
+	295, // 249: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
+	296, // 250: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
+	203, // 251: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
+	217, // 252: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
+	226, // 253: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
+	227, // 254: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
+	233, // 255: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
+	228, // 256: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
+	229, // 257: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
+	230, // 258: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
+	281, // 259: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
+	282, // 260: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
+	283, // 261: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
+	284, // 262: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
+	285, // 263: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
+	286, // 264: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
+	287, // 265: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
+	231, // 266: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
+	257, // 267: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
+	258, // 268: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
+	259, // 269: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
+	260, // 270: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
+	261, // 271: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
+	279, // 272: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
+	278, // 273: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
+	184, // 274: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
+	185, // 275: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
+	186, // 276: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
+	187, // 277: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
+	188, // 278: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
+	189, // 279: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
+	190, // 280: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
+	191, // 281: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
+	192, // 282: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
+	193, // 283: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
+	194, // 284: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
+	195, // 285: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
+	196, // 286: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
+	197, // 287: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
+	262, // 288: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
+	263, // 289: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
+	264, // 290: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
+	265, // 291: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
+	266, // 292: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
+	269, // 293: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
+	270, // 294: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
+	277, // 295: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
+	276, // 296: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
+	180, // 297: quorate.cluster.v1.Command.backup_checked:type_name -> quorate.cluster.v1.BackupChecked
+	181, // 298: quorate.cluster.v1.Command.backup_reporting_set:type_name -> quorate.cluster.v1.BackupReportingSet
+	182, // 299: quorate.cluster.v1.Command.backup_report:type_name -> quorate.cluster.v1.BackupReport
+	297, // 300: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
+	301, // 301: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
+	302, // 302: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
+	303, // 303: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
+	304, // 304: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
+	305, // 305: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
+	306, // 306: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
+	307, // 307: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
+	308, // 308: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
+	309, // 309: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
+	310, // 310: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
+	311, // 311: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
+	235, // 312: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
+	240, // 313: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
+	241, // 314: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
+	242, // 315: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
+	252, // 316: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
+	243, // 317: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
+	244, // 318: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
+	245, // 319: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
+	246, // 320: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
+	247, // 321: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
+	248, // 322: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
+	249, // 323: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
+	250, // 324: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
+	251, // 325: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
+	210, // 326: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
+	211, // 327: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
+	213, // 328: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
+	212, // 329: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
+	236, // 330: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
+	237, // 331: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
+	238, // 332: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
+	239, // 333: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
+	198, // 334: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
+	199, // 335: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
+	200, // 336: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
+	201, // 337: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
+	202, // 338: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
+	167, // 339: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
+	168, // 340: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
+	169, // 341: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
+	170, // 342: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
+	171, // 343: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
+	172, // 344: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
+	173, // 345: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
+	174, // 346: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
+	175, // 347: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
+	176, // 348: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
+	177, // 349: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
+	178, // 350: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
+	183, // 351: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
+	179, // 352: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
+	300, // 353: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
+	312, // 354: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
+	64,  // 355: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
+	65,  // 356: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
+	66,  // 357: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
+	67,  // 358: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
+	76,  // 359: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
+	77,  // 360: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
+	78,  // 361: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
+	79,  // 362: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
+	70,  // 363: quorate.cluster.v1.Command.sign_in_policy_set:type_name -> quorate.cluster.v1.SignInPolicySet
+	73,  // 364: quorate.cluster.v1.Command.sessions_seen:type_name -> quorate.cluster.v1.SessionsSeen
+	74,  // 365: quorate.cluster.v1.Command.access_end:type_name -> quorate.cluster.v1.AccessEnd
+	68,  // 366: quorate.cluster.v1.Command.account_wrong_codes:type_name -> quorate.cluster.v1.AccountWrongCodes
+	75,  // 367: quorate.cluster.v1.Command.console_key_set:type_name -> quorate.cluster.v1.ConsoleKey
+	133, // 368: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
+	134, // 369: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
+	316, // 370: quorate.cluster.v1.Command.quota_set:type_name -> quorate.cluster.v1.Quota
+	317, // 371: quorate.cluster.v1.Command.quota_remove:type_name -> quorate.cluster.v1.QuotaRemove
+	318, // 372: quorate.cluster.v1.Command.quota_reserve:type_name -> quorate.cluster.v1.QuotaReservation
+	319, // 373: quorate.cluster.v1.Command.quota_release:type_name -> quorate.cluster.v1.QuotaRelease
+	135, // 374: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
+	137, // 375: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
+	139, // 376: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
+	140, // 377: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
+	141, // 378: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
+	142, // 379: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
+	143, // 380: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
+	314, // 381: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
+	320, // 382: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
+	315, // 383: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
+	159, // 384: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
+	160, // 385: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
+	161, // 386: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
+	162, // 387: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
+	163, // 388: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
+	165, // 389: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
+	166, // 390: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
+	299, // 391: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
+	232, // 392: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
+	0,   // 393: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
+	354, // 394: quorate.cluster.v1.TaskBegin.coded_detail:type_name -> quorate.Message
+	354, // 395: quorate.cluster.v1.TaskEnd.coded_reason:type_name -> quorate.Message
+	164, // 396: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
+	30,  // 397: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
+	32,  // 398: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	34,  // 399: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 400: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	44,  // 401: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
+	354, // 402: quorate.cluster.v1.BackupEnd.coded_reason:type_name -> quorate.Message
+	38,  // 403: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
+	39,  // 404: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
+	354, // 405: quorate.cluster.v1.BackupReport.coded_summary:type_name -> quorate.Message
+	44,  // 406: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	46,  // 407: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	45,  // 408: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	49,  // 409: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	354, // 410: quorate.cluster.v1.PeerHeard.coded_silent:type_name -> quorate.Message
+	49,  // 411: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	44,  // 412: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	354, // 413: quorate.cluster.v1.ReplicaReceive.coded_fault:type_name -> quorate.Message
+	354, // 414: quorate.cluster.v1.ReplicaLeave.coded_cancel:type_name -> quorate.Message
+	48,  // 415: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	80,  // 416: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	93,  // 417: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	354, // 418: quorate.cluster.v1.NodeDown.coded_reason:type_name -> quorate.Message
+	109, // 419: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	94,  // 420: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	354, // 421: quorate.cluster.v1.PowerCut.coded_reason:type_name -> quorate.Message
+	354, // 422: quorate.cluster.v1.PowerFailed.coded_why:type_name -> quorate.Message
+	100, // 423: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	99,  // 424: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	112, // 425: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	113, // 426: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	13,  // 427: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	354, // 428: quorate.cluster.v1.QuorumSet.coded_why:type_name -> quorate.Message
+	354, // 429: quorate.cluster.v1.VolumeAssign.coded_reason:type_name -> quorate.Message
+	117, // 430: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	115, // 431: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
+	354, // 432: quorate.cluster.v1.VolumeMove.coded_reason:type_name -> quorate.Message
+	120, // 433: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	145, // 434: quorate.cluster.v1.GroupAdd.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	129, // 435: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	124, // 436: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	122, // 437: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	17,  // 438: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	354, // 439: quorate.cluster.v1.GroupAnswer.coded_why:type_name -> quorate.Message
+	130, // 440: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	86,  // 441: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	83,  // 442: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	81,  // 443: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 444: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 445: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	354, // 446: quorate.cluster.v1.UpdateEnd.coded_why:type_name -> quorate.Message
+	354, // 447: quorate.cluster.v1.UpdateRan.coded_fault:type_name -> quorate.Message
+	87,  // 448: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	15,  // 449: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	153, // 450: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	354, // 451: quorate.cluster.v1.GroupAssign.coded_reason:type_name -> quorate.Message
+	152, // 452: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	149, // 453: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	354, // 454: quorate.cluster.v1.GroupSaveEnd.coded_reason:type_name -> quorate.Message
+	267, // 455: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	268, // 456: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	147, // 457: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	144, // 458: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	354, // 459: quorate.cluster.v1.CheckpointsEnd.coded_fault:type_name -> quorate.Message
+	145, // 460: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	272, // 461: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
+	351, // 462: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
+	273, // 463: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
+	352, // 464: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
+	354, // 465: quorate.cluster.v1.FillProgress.coded_fault:type_name -> quorate.Message
+	275, // 466: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
+	354, // 467: quorate.cluster.v1.GroupMove.coded_reason:type_name -> quorate.Message
+	90,  // 468: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	354, // 469: quorate.cluster.v1.MigrationStart.coded_balance:type_name -> quorate.Message
+	89,  // 470: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	354, // 471: quorate.cluster.v1.StorageMoveFail.coded_reason:type_name -> quorate.Message
+	354, // 472: quorate.cluster.v1.MigrationEnd.coded_reason:type_name -> quorate.Message
+	354, // 473: quorate.cluster.v1.MigrationCancel.coded_reason:type_name -> quorate.Message
+	354, // 474: quorate.cluster.v1.Note.coded_text:type_name -> quorate.Message
+	9,   // 475: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	293, // 476: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	98,  // 477: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	353, // 478: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	298, // 479: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 480: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	354, // 481: quorate.cluster.v1.DrainWaits.coded_why:type_name -> quorate.Message
+	354, // 482: quorate.cluster.v1.NodeHeld.coded_reason:type_name -> quorate.Message
+	313, // 483: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	19,  // 484: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
+	93,  // 485: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	112, // 486: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	114, // 487: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	120, // 488: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	91,  // 489: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	92,  // 490: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	130, // 491: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	30,  // 492: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	45,  // 493: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	48,  // 494: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	34,  // 495: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 496: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	28,  // 497: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	58,  // 498: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
+	60,  // 499: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
+	72,  // 500: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
+	44,  // 501: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	354, // 502: quorate.cluster.v1.Backups.CodedFailedEntry.value:type_name -> quorate.Message
+	38,  // 503: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
+	96,  // 504: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	96,  // 505: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	117, // 506: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	274, // 507: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
+	355, // 508: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	355, // 509: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	355, // 510: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	356, // 511: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	356, // 512: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	357, // 513: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	514, // [514:514] is the sub-list for method output_type
+	514, // [514:514] is the sub-list for method input_type
+	514, // [514:514] is the sub-list for extension type_name
+	508, // [508:514] is the sub-list for extension extendee
+	0,   // [0:508] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
@@ -30165,7 +30241,7 @@ func file_cluster_clusterpb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_clusterpb_cluster_proto_rawDesc), len(file_cluster_clusterpb_cluster_proto_rawDesc)),
 			NumEnums:      26,
-			NumMessages:   327,
+			NumMessages:   328,
 			NumExtensions: 6,
 			NumServices:   0,
 		},

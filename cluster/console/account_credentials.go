@@ -123,7 +123,7 @@ func (c *Console) passwordPage(w http.ResponseWriter, r *http.Request, u ui.User
 			http.Redirect(w, r, "/account", http.StatusSeeOther)
 			return
 		}
-		v.Fault = i18n.Sentence(i18n.ErrorText(p.Lang, translatable(err)))
+		v.Fault = i18n.Sentence(i18n.ErrorText(p.Lang, err))
 	}
 	c.server.Render(w, "password.html", *p)
 }
@@ -154,7 +154,7 @@ func (c *Console) secondFactorPage(w http.ResponseWriter, r *http.Request, u ui.
 		}))
 		switch {
 		case err != nil:
-			v.Fault = i18n.Sentence(i18n.ErrorText(p.Lang, translatable(err)))
+			v.Fault = i18n.Sentence(i18n.ErrorText(p.Lang, err))
 		case v.Removing:
 			c.keepSession(w, r)
 			ui.SetResultCookie(w, p.T("Your second factor was removed."))

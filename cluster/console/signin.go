@@ -67,7 +67,7 @@ func (c *Console) showSignin(w http.ResponseWriter, r *http.Request, v signinVie
 	}
 	p := ui.Page{Node: c.Node, Lang: i18n.LanguageOf(r), View: v}
 	if err != nil {
-		p.Said = i18n.Sentence(i18n.ErrorText(p.Lang, translatable(err)))
+		p.Said = i18n.Sentence(i18n.ErrorText(p.Lang, err))
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.WriteHeader(http.StatusForbidden)
 	}

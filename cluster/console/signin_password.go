@@ -12,39 +12,6 @@ import (
 	"quorate/cluster/internal/signin/credential"
 )
 
-// credentialFaults repeats the errors of package signin and of the API that users see often, so that they are
-// translated.
-var credentialFaults = []error{
-	i18n.Fault("the name or the password is wrong, or the user is disabled"),
-	i18n.Fault("the name or the password is wrong, or the directory cannot be reached: local users can still sign in, " +
-		"and users of another directory with its name in front of theirs"),
-	i18n.Fault("the code is wrong or was already used: enter the next one, or a recovery code"),
-	i18n.Fault("too many sign-ins have failed: wait 15 minutes, or use a computer from which you have signed in before"),
-	i18n.Fault("too many sign-ins are in progress: try again"),
-	i18n.Fault("your account has no role in this cluster: ask an administrator"),
-	i18n.Fault("this node has no quorum, so only local users can sign in, and not with a recovery code"),
-	i18n.Fault("the current password is wrong"),
-	i18n.Fault("the code is wrong: enter the current one, and check the clock of the phone"),
-	i18n.Fault("your second factor is locked after too many wrong codes: enter a recovery code, or have an " +
-		"administrator or root on a node run `clusterctl user set NAME --unlock`"),
-	i18n.Fault("your password has expired or must be changed: change it in the directory first"),
-	i18n.Fault("the directory does not let you sign in at this time or from here: ask its administrator"),
-	i18n.Fault("the password is one of the most common ones: choose another, for example several unrelated words"),
-	i18n.Fault("the password is easy to guess from the name of the user, the cluster, a role or this product: choose another"),
-	i18n.Fault("changing the second factor needs a code of the current one, or a recovery code"),
-	i18n.Fault("your role needs a second factor: you can replace it, but not remove it"),
-}
-
-// translatable returns the one of credentialFaults that has the text of err, or else err.
-func translatable(err error) error {
-	for _, known := range credentialFaults {
-		if known.Error() == i18n.ErrorText("en", err) {
-			return known
-		}
-	}
-	return err
-}
-
 const (
 	// browserCookie holds a random ID. Failed sign-ins of strangers do not lock out a browser with which the user
 	// has signed in before.

@@ -11,8 +11,8 @@ func TestReasonsOfFailedSignInsAreTranslated(t *testing.T) {
 	for _, err := range []error{
 		signin.ErrWrong, signin.ErrUnreachable, signin.ErrWrongCode, signin.ErrTooMany, signin.ErrBusy, signin.ErrNoRole, signin.ErrNoQuorum,
 	} {
-		if i18n.ErrorText("ru", translatable(err)) == err.Error() {
-			t.Errorf("%q is not among credentialFaults", err)
+		if i18n.ErrorText("ru", err) == err.Error() {
+			t.Errorf("%q has no translation", err)
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 )
 
@@ -19,8 +21,8 @@ func (m *Member) ForAHost(text string) (err error) {
 	ip, bad := netip.ParseAddr(text)
 	m.DB.View(func(s *pb.State) {
 		for _, n := range s.Networks {
-			if why := Reserved(n.Subnet, ip); bad == nil && why != "" {
-				err = rpcerr.Invalidf("ip=%s is %s: choose another address there", ip, why)
+			if why := CodedReserved(n.Subnet, ip); bad == nil && !why.IsZero() {
+				err = rpcerr.Invalid(catalog.ResourceIPReserved.Err(ip, why))
 			}
 		}
 	})
@@ -30,18 +32,23 @@ func (m *Member) ForAHost(text string) (err error) {
 // Reserved describes the purpose of an address that no host can have on a subnet. It returns "" for a usable
 // address.
 func Reserved(subnet string, ip netip.Addr) string {
+	return CodedReserved(subnet, ip).String()
+}
+
+// CodedReserved is Reserved for texts with codes.
+func CodedReserved(subnet string, ip netip.Addr) message.Text {
 	p, err := netip.ParsePrefix(subnet)
 	// Networks of one or two addresses have no network or broadcast address (RFC 3021, RFC 6164).
 	if err != nil || !p.Contains(ip) || p.Bits() >= ip.BitLen()-1 {
-		return ""
+		return message.Text{}
 	}
 	if p = p.Masked(); ip == p.Addr() {
-		return "the address of the network " + p.String() + " itself"
+		return catalog.NetworkAddress.With(p.String())
 	}
 	if ip.Is4() && !p.Contains(ip.Next()) {
-		return "the broadcast address of the network " + p.String()
+		return catalog.BroadcastAddress.With(p.String())
 	}
-	return ""
+	return message.Text{}
 }
 
 // SetAddress sets the cluster address, or removes it if ip is empty.
@@ -58,7 +65,7 @@ func (m *Member) AddressIsHeld(ctx context.Context) error {
 		case g == nil || g.Status.GetEpoch() != g.Epoch:
 			return false, nil
 		case g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED:
-			return false, rpcerr.Refusedf("%s; Quorate will retry", g.Status.Detail)
+			return false, rpcerr.Refused(catalog.WillRetry.Err(g.Status.CodedDetail.Text(g.Status.Detail)))
 		}
 		return g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE, nil
 	})

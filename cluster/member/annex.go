@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/agent"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/internal/trash"
 	"quorate/resources/vm"
@@ -30,9 +30,9 @@ func (m *Member) checkDiskVolume(volume string) (err error) {
 		}
 		v := s.Volumes[volume]
 		if err = cluster.Has(s, cluster.SizingFormat); err != nil {
-			err = rpcerr.Refusedf("%w", err)
+			err = rpcerr.Refused(err)
 		} else if v.Maintenance || v.Removing {
-			err = rpcerr.Refusedf("%s is in maintenance or is being removed: see `clusterctl csv list`", volume)
+			err = rpcerr.Refused(catalog.VolumeClosed.Err(volume))
 		} else {
 			err = agent.NotDirect(volume, v.Status[m.ID.NodeID].GetState())
 		}
@@ -53,7 +53,7 @@ func (m *Member) ReachesDisks(p vm.Place) (err error) {
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("%s has a disk on another volume: %w", p.Name, err)
+		return catalog.DiskOnOtherVolume.Err(p.Name, err)
 	}
 	return nil
 }
@@ -81,9 +81,9 @@ func (m *Member) mayChangeDisks(name, folder string, was, next vm.Settings, c ch
 	users, unknown := m.MediaUsers()
 	path := touched.Annexed()[0].Path
 	if others := slices.DeleteFunc(users[path], func(user string) bool { return user == name }); len(others) > 0 {
-		return rpcerr.Refusedf("%s is a disk of %s: remove it there first", path, others[0])
+		return rpcerr.Refused(catalog.DiskOfOtherVMs.Err(path, others[0]))
 	} else if len(unknown) > 0 {
-		return rpcerr.Refusedf("%s may be a disk of a VM on %s, which cannot be read now: see `clusterctl csv list`", path, unknown[0])
+		return rpcerr.Refused(catalog.DiskMaybeOfOtherVM.Err(path, unknown[0]))
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func (m *Member) DiscardAnnexed(old vm.Place) error {
 			err = os.Remove(d.Path)
 		}
 		if vm.PruneAnnex(d.Path); err != nil {
-			errs = append(errs, fmt.Errorf("the disk %s was not removed: %w", d.Path, err))
+			errs = append(errs, catalog.DiskNotRemoved.Err(d.Path, err))
 		}
 	}
 	return errors.Join(errs...)
@@ -152,9 +152,9 @@ func (m *Member) ReviveAnnexed(ctx context.Context, p vm.Place) error {
 		if _, err := os.Lstat(d.Path); err == nil {
 			continue
 		}
-		all, unreadable, _ := m.ListTrash(ctx, m.VolumeOf(d.Path)) // a volume that was removed has no entries
+		all, unreadable, _ := m.CodedListTrash(ctx, m.VolumeOf(d.Path)) // a volume that was removed has no entries
 		if len(unreadable) > 0 {
-			return rpcerr.Refusedf("the disk %s cannot be restored now: %s", d.Path, unreadable[0])
+			return rpcerr.Refused(catalog.DiskNotRestorableNow.Err(d.Path, unreadable[0]))
 		}
 		slices.Reverse(all)
 		at := slices.IndexFunc(all, func(t Trashed) bool { return t.WithMachine && t.Disk.Path == d.Path })
@@ -167,7 +167,7 @@ func (m *Member) ReviveAnnexed(ctx context.Context, p vm.Place) error {
 			err = trash.Move(bin.Content(all[at].ID))(d.Path)
 		}
 		if err != nil {
-			return fmt.Errorf("restore the disk %s: %w", d.Path, err)
+			return catalog.DiskRestoreFailed.Err(d.Path, err)
 		}
 		_ = bin.Forget(all[at].ID) // a description without content expires
 	}

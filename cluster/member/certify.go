@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/peer"
 	"quorate/cluster/trust"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -26,12 +26,12 @@ func (m *Member) Sign(r *apipb.CertifyRequest, by uint64) (*apipb.CertifyRespons
 	if n := len(t.GetAuthorities()); n > 0 {
 		newest := t.Authorities[n-1]
 		if signer == nil || !bytes.Equal(newest.Certificate, signer.Certificate()) {
-			return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("node %s does not have the CA key", m.ID.NodeName))
+			return nil, connect.NewError(connect.CodeUnavailable, catalog.NodeLacksCAKey.Err(m.ID.NodeName))
 		}
 		authority = newest.Id
 	}
 	if signer == nil {
-		return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("node %s does not have the CA key", m.ID.NodeName))
+		return nil, connect.NewError(connect.CodeUnavailable, catalog.NodeLacksCAKey.Err(m.ID.NodeName))
 	}
 	var cert []byte
 	var err error
@@ -64,20 +64,20 @@ func nodeOr(node, by uint64) uint64 {
 func (m *Member) certifiableNode(r *apipb.CertifyRequest, by uint64) (name string, err error) {
 	key, err := trust.RequestedKeyHash(r.SigningRequest)
 	if err != nil {
-		return "", rpcerr.Invalidf("the signing request: %w", err)
+		return "", rpcerr.Invalid(catalog.SigningRequestInvalid.Err(err))
 	}
 	id := nodeOr(r.Node, by)
 	m.DB.View(func(s *pb.State) {
 		n := s.Nodes[id]
 		switch {
 		case n == nil:
-			err = rpcerr.NotFoundf("there is no node %d", id)
+			err = rpcerr.NotFound(catalog.NodeUnknown.Err(id))
 		case id != by && n.Fence.GetReason() != cluster.ReasonJoining:
-			err = connect.NewError(connect.CodePermissionDenied, fmt.Errorf("node %s must request its own certificates", n.Name))
+			err = connect.NewError(connect.CodePermissionDenied, catalog.CertificatesOfOtherNode.Err(n.Name))
 		default:
 			name = n.Name
 			if AdmitsNode(s, id, key) != nil {
-				err = connect.NewError(connect.CodePermissionDenied, fmt.Errorf("the signing request does not use the key of node %s", n.Name))
+				err = connect.NewError(connect.CodePermissionDenied, catalog.SigningRequestForeignKey.Err(n.Name))
 			}
 		}
 	})
@@ -101,8 +101,7 @@ func (m *Member) Certify(ctx context.Context, r *apipb.CertifyRequest) (*apipb.C
 		return signed.Msg, nil
 	}
 	errs = append([]error{err}, errs...)
-	return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("no node that has the CA key responds: start one of them "+
-		"(`clusterctl trust show` names them), or evict them and create a new CA with `clusterctl trust rotate`: %w", errors.Join(errs...)))
+	return nil, connect.NewError(connect.CodeUnavailable, catalog.NoSigningNode.Err(errors.Join(errs...)))
 }
 
 // keyStaysTimeout is how long a leaving node waits for another node to get the CA key.
@@ -121,9 +120,7 @@ func (m *Member) KeyStays(ctx context.Context, node uint64) error {
 	if connect.CodeOf(err) != connect.CodeDeadlineExceeded {
 		return err
 	}
-	return rpcerr.Refusedf("only node %s has the key that signs certificates, and no other node can get it: "+
-		"`clusterctl trust show` has the reason. "+
-		"To remove the node anyway, stop clusterd there first, and run `clusterctl trust rotate` afterwards", name)
+	return rpcerr.Refused(catalog.LastSigningNode.Err(name))
 }
 
 // SecretFor returns a key for the member by, if that member is entitled to it. A node that has a key has also
@@ -134,7 +131,7 @@ func (m *Member) SecretFor(by uint64, r *apipb.SecretRequest) ([]byte, error) {
 		key := m.ID.Gossip()
 		if hash := sha256.Sum256(key); t.GetGossip() != r.Gossip || !bytes.Equal(hash[:], t.GetGossipHash()) {
 			if key = m.Keys.MadeGossip(t.GetGossipHash()); key == nil || t.GetGossip() != r.Gossip {
-				return nil, rpcerr.NotFoundf("node %s does not have the gossip key of generation %d", m.ID.NodeName, r.Gossip)
+				return nil, rpcerr.NotFound(catalog.NodeLacksGossipKey.Err(m.ID.NodeName, r.Gossip))
 			}
 		}
 		return key, nil
@@ -142,7 +139,7 @@ func (m *Member) SecretFor(by uint64, r *apipb.SecretRequest) ([]byte, error) {
 	signs := false
 	m.DB.View(func(s *pb.State) { signs = slices.Contains(cluster.Signers(s), by) })
 	if !signs {
-		return nil, connect.NewError(connect.CodePermissionDenied, errors.New("only the nodes that sign certificates get the CA key"))
+		return nil, connect.NewError(connect.CodePermissionDenied, catalog.CAKeyOnlyForSigners.Err())
 	}
 	for _, a := range t.GetAuthorities() {
 		if a.Id != r.Authority {
@@ -157,14 +154,14 @@ func (m *Member) SecretFor(by uint64, r *apipb.SecretRequest) ([]byte, error) {
 			return key, err
 		}
 	}
-	return nil, rpcerr.NotFoundf("node %s does not have the key of CA %d", m.ID.NodeName, r.Authority)
+	return nil, rpcerr.NotFound(catalog.NodeLacksAuthorityKey.Err(m.ID.NodeName, r.Authority))
 }
 
 // MayBeUser returns an error if name is not a valid user name.
 func (m *Member) MayBeUser(name string) (err error) {
 	m.DB.View(func(s *pb.State) {
 		if s.Accounts[name] == nil { // the name of a directory's user is not a label
-			err = cluster.CheckLabel(s, "user", name)
+			err = cluster.CodedCheckLabel(s, catalog.NounUser.With(), name)
 		}
 	})
 	return err

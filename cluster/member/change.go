@@ -15,8 +15,9 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/claim"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/resources"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
@@ -117,17 +118,15 @@ func (m *Member) takeLanes(ctx context.Context, name string) (release func(), er
 // errBusy refuses a change of a VM that this node's agent is working on. It names the operation, if the
 // database has one.
 func (m *Member) errBusy(ctx context.Context, name string) error {
-	why := ""
+	why := message.Text{}
 	m.DB.View(func(s *pb.State) {
 		// A rename conflicts with every operation, so this finds whichever one holds the VM.
-		why = cluster.WaitsFor(s, name, pb.Operation_OPERATION_RENAME, claim.ID(ctx))
+		why = cluster.CodedWaitsFor(s, name, pb.Operation_OPERATION_RENAME, claim.ID(ctx))
 	})
-	if why == "" {
-		why = fmt.Sprintf("its node is still working on its process, which may be unresponsive. Check `clusterctl vm show %s`, "+
-			"and retry the command",
-			shell.Quote(name))
+	if why.IsZero() {
+		why = catalog.ProcessStillBusy.With(name)
 	}
-	return rpcerr.Refusedf("%s cannot be changed now: %s", name, why)
+	return rpcerr.Refused(catalog.CannotChangeNow.Err(name, why))
 }
 
 // formatFor returns the oldest format of the database in which all nodes know these settings.
@@ -156,12 +155,11 @@ func (m *Member) mayChange(name, folder string, was, next vm.Settings) (err erro
 	for other, place := range m.Machines() {
 		if both := (vm.Place{Settings: next, Folder: folder}).Shares(place); other != name && both != "" &&
 			(vm.Place{Settings: was, Folder: folder}).Shares(place) == "" {
-			return rpcerr.Refusedf("%s already has %s: choose another address, or leave it out for a new one (`clusterctl vm show %s`)",
-				other, both, shell.Quote(other))
+			return rpcerr.Refused(catalog.MACAddressTaken.Err(other, both))
 		}
 	}
-	if other, shared := m.RunsWithIdentityOf(name, next); other != "" {
-		return rpcerr.Refusedf("%s still runs with %s: stop and start it first, or choose another address", other, shared)
+	if other, shared := m.CodedRunsWithIdentityOf(name, next); other != "" {
+		return rpcerr.Refused(catalog.MACAddressRunning.Err(other, shared))
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package member
 
 import (
 	"cmp"
-	"errors"
 
 	"connectrpc.com/connect"
 
@@ -10,6 +9,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/internal/vmsetting"
 	"quorate/resources/vm/changes"
@@ -24,7 +24,7 @@ func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Chan
 		d := k.AddDisk
 		c := changes.AddDisk{Path: d.Path, Format: d.Format, Size: d.Size, Bus: d.Bus, MaxIOPS: d.MaxIops, MaxThroughput: d.MaxThroughput}
 		if c.NoBackup = d.NoBackup; d.Volume != "" && d.Path != "" {
-			return nil, rpcerr.Invalidf("the file %s is used where it is: leave out the volume", d.Path)
+			return nil, rpcerr.Invalid(catalog.FileWithVolume.Err(d.Path))
 		}
 		on := cmp.Or(d.Volume, m.VolumeOf(d.Path), volume)
 		if c.Volume = d.Volume; on != volume {
@@ -60,7 +60,7 @@ func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Chan
 	case *apipb.VmChangeRequest_RemoveCard:
 		return changes.RemoveCard{Card: k.RemoveCard.Card}, nil
 	}
-	return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("the request contains no change that this node's version supports"))
+	return nil, connect.NewError(connect.CodeInvalidArgument, catalog.ChangeUnsupported.Err())
 }
 
 // settingsChange converts a request to change settings, and resolves the names in it that depend on the cluster.
@@ -77,7 +77,7 @@ func (m *Member) settingsChange(r *apipb.VmSet) (c changes.Set, err error) {
 		}
 	})
 	if err != nil {
-		return c, rpcerr.Refusedf("%w", err)
+		return c, rpcerr.Refused(err)
 	}
 	c = changes.SetOf(values)
 	c.Hardware = changes.Hardware{

@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
@@ -14,8 +13,8 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/resources"
 	"quorate/resources/vm"
 	"quorate/resources/vm/overlay"
@@ -34,7 +33,7 @@ func inFolder(ctx context.Context, read func(context.Context) error) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return connect.NewError(connect.CodeUnavailable, errors.New("the VM's volume does not respond on this node: see `clusterctl csv list`"))
+		return connect.NewError(connect.CodeUnavailable, catalog.VMVolumeSilentHere.Err())
 	}
 }
 
@@ -58,9 +57,9 @@ func (m *Member) machineNamed(name string) (g *pb.Group, err error) {
 	m.DB.View(func(s *pb.State) { g = proto.CloneOf(s.Groups[name]) })
 	switch {
 	case g == nil:
-		return nil, rpcerr.NotFoundf("there is no highly available VM %q: see `clusterctl vm list`, and add it with `clusterctl vm add`", name)
+		return nil, rpcerr.NotFound(catalog.NoHighlyAvailableVM.Err(name))
 	case g.Type != cluster.TypeVM:
-		return nil, rpcerr.Refusedf("%s is not a VM: only VMs have checkpoints", name)
+		return nil, rpcerr.Refused(catalog.CheckpointNeedsVM.Err(name))
 	}
 	return g, nil
 }
@@ -74,9 +73,9 @@ func checkpointNamed(g *pb.Group, name string) (*pb.Checkpoint, error) {
 		}
 	}
 	if len(usable) == 0 {
-		return nil, rpcerr.NotFoundf("%s has no checkpoints: create one with `clusterctl checkpoint create %s`", g.Name, shell.Quote(g.Name))
+		return nil, rpcerr.NotFound(catalog.NoCheckpointsYet.Err(g.Name))
 	}
-	return nil, rpcerr.NotFoundf("%s has no checkpoint %q: see `clusterctl checkpoint list %s`", g.Name, name, shell.Quote(g.Name))
+	return nil, rpcerr.NotFound(catalog.NoSuchCheckpoint.Err(g.Name, name))
 }
 
 // ListCheckpoints returns the checkpoints of a VM. Sizes are missing if its directory is unreachable, and
@@ -129,8 +128,7 @@ func (m *Member) CreateCheckpoint(ctx context.Context, r *apipb.CheckpointCreate
 			return c, nil
 		}
 	}
-	return nil, errors.Join(connect.NewError(connect.CodeAborted, fmt.Errorf("the checkpoint of %s no longer exists: see `clusterctl events`",
-		r.Name)), err)
+	return nil, errors.Join(connect.NewError(connect.CodeAborted, catalog.CheckpointGone.Err(r.Name)), err)
 }
 
 // requestOfOwner proposes a checkpoint request for a VM, and waits until the VM's owner has executed it.
@@ -142,11 +140,11 @@ func (m *Member) requestOfOwner(ctx context.Context, name string, cmd *pb.Comman
 	return res.Number, m.Until(ctx, m.StateTime(name), "the owner of "+name+" has changed its checkpoints", func(s *pb.State) (bool, error) {
 		cp := s.Groups[name].GetCheckpoints()
 		if cp.GetFailed() == res.Number {
-			what := "the checkpoint of " + name + " was not created"
+			what := catalog.CheckpointNotCreated.With(name)
 			if cmd.GetCheckpointRevert() != nil {
-				what = name + " was not reverted to the checkpoint, and is off"
+				what = catalog.NotRevertedAndOff.With(name)
 			}
-			return false, rpcerr.Refusedf("%s: %s", what, cp.FailedWhy)
+			return false, rpcerr.Refused(catalog.WithCause.Err(what, cp.CodedFailedWhy.Text(cp.FailedWhy)))
 		}
 		// The work that executed the request must have ended too, unless more work follows immediately.
 		_, merges := cluster.NextMerge(cp)
@@ -186,13 +184,13 @@ func (m *Member) revert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, rev
 	err = m.Until(ctx, m.StateTime(name), name+" runs again", func(s *pb.State) (bool, error) {
 		g := s.Groups[name]
 		if g.GetStatus().GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Restarts > 0 {
-			return false, rpcerr.Refusedf("%s was reverted to the checkpoint %s, but did not start: %s", name, to.Name, g.Status.Detail)
+			return false, rpcerr.Refused(catalog.RevertedButNotStarted.Err(name, to.Name, g.Status.CodedDetail.Text(g.Status.Detail)))
 		}
 		return g.GetDesire() != pb.Desire_DESIRE_STARTED || g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE ||
-			cluster.StartHeld(s, g) != "", nil
+			!cluster.CodedStartHeld(s, g).IsZero(), nil
 	})
 	if err != nil && entry != "" {
-		err = fmt.Errorf("%w. `clusterctl trash restore %s` brings its previous disks back", err, shell.Quote(entry))
+		err = catalog.PreviousDisksInTrash.Err(err, entry)
 	}
 	return entry, err
 }
@@ -204,7 +202,7 @@ func (m *Member) DeleteCheckpoints(ctx context.Context, r *apipb.CheckpointDelet
 		return nil, err
 	}
 	if r.All == (len(r.Checkpoints) > 0) {
-		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("name the checkpoints to delete, or request all"))
+		return nil, connect.NewError(connect.CodeInvalidArgument, catalog.CheckpointsToDeleteMissing.Err())
 	}
 	var chosen []*pb.Checkpoint
 	if r.All {
@@ -212,7 +210,7 @@ func (m *Member) DeleteCheckpoints(ctx context.Context, r *apipb.CheckpointDelet
 	}
 	for _, name := range r.Checkpoints {
 		if name == "" {
-			return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("the name of a checkpoint is empty"))
+			return nil, connect.NewError(connect.CodeInvalidArgument, catalog.CheckpointNameEmpty.Err())
 		}
 		c, err := checkpointNamed(g, name)
 		if err != nil {
@@ -234,14 +232,12 @@ func (m *Member) DeleteCheckpoints(ctx context.Context, r *apipb.CheckpointDelet
 // checkpoint, or from the current state if name is empty.
 func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name string) error {
 	if err := vm.CheckComplete(c.From); err != nil { // the database knows that only of a VM that is highly available
-		return rpcerr.Refusedf("%w", err)
+		return rpcerr.Refused(err)
 	}
 	if name == "" {
 		cp, err := m.Checkpoints.Folders.Index(ctx, c.From)
 		if g, _ := m.machineNamed(machine); g != nil && cluster.CheckpointsUnsettled(g) {
-			return rpcerr.Refusedf("the list of checkpoints of %s is not yet written to its directory: see `clusterctl task list %s`, "+
-				"and retry the command",
-				machine, shell.Quote(machine))
+			return rpcerr.Refused(catalog.CheckpointIndexPending.Err(machine))
 		}
 		if len(cp.GetList()) > 0 {
 			c.FlattenAnnexed = flattenAnnexed(c.From, cp, cluster.PresentLayers(cp))
@@ -268,7 +264,7 @@ func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name stri
 		// A merge changes the layers of a checkpoint only after the checkpoint was deleted.
 		now, nowErr := m.GroupNow(ctx, machine)
 		if still := cluster.CheckpointOf(now.GetCheckpoints(), of.Id); nowErr == nil && (still == nil || still.Deleted) {
-			return fmt.Errorf("the checkpoint %s was deleted while it was copied", of.Name)
+			return catalog.CheckpointDeletedInCopy.Err(of.Name)
 		}
 		return errors.Join(err, nowErr)
 	}

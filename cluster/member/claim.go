@@ -8,6 +8,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -16,7 +17,7 @@ import (
 // not used. If the database format has no claims yet, id is 0.
 func (m *Member) Claim(ctx context.Context, d *pb.Disk, purpose string) (id uint64, end func(used bool), err error) {
 	if !m.claiming.Begin(d.Id) {
-		return 0, nil, rpcerr.Refusedf("this node is preparing %s: wait until it has finished", d.Name)
+		return 0, nil, rpcerr.Refused(catalog.PreparingDisk.Err(d.Name))
 	}
 	id = rand.Uint64() | 1
 	cmd := &pb.DiskClaim{Disk: d.Id, Claim: &pb.Claim{Id: id, Node: m.ID.NodeID, Purpose: purpose}}

@@ -2,8 +2,6 @@ package member
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
@@ -11,6 +9,8 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 )
 
@@ -29,31 +29,36 @@ func (m *Member) UntilClosed(ctx context.Context, name string, still func(*pb.Vo
 		if err := still(v); v == nil || err != nil {
 			return err == nil, err
 		}
-		if why := cluster.NotSavedFor(s, v); why != "" {
-			return false, errors.New(why)
+		if why := cluster.CodedNotSavedFor(s, v); !why.IsZero() {
+			return false, why.Err()
 		}
 		return cluster.IsClosed(s, v) && !v.Removing, nil
 	})
 	if err == nil {
 		return nil
 	}
-	waits := ""
+	waits := message.Text{}
 	m.DB.View(func(s *pb.State) {
 		if v := s.Volumes[name]; v != nil {
-			waits = cluster.ClosingWaits(s, v)
+			waits = cluster.CodedClosingWaits(s, v)
 		}
 	})
-	if waits != "" {
-		err = fmt.Errorf("%w; %s", err, waits)
+	if !waits.IsZero() {
+		err = catalog.TwoClauses.Err(err, waits)
 	}
 	return err
 }
 
 // NotSavedFor returns why a VM on a volume that is being closed was not saved.
 func (m *Member) NotSavedFor(volume string) (why string) {
+	return m.CodedNotSavedFor(volume).String()
+}
+
+// CodedNotSavedFor is NotSavedFor for texts with codes.
+func (m *Member) CodedNotSavedFor(volume string) (why message.Text) {
 	m.DB.View(func(s *pb.State) {
 		if v := s.Volumes[volume]; v != nil {
-			why = cluster.NotSavedFor(s, v)
+			why = cluster.CodedNotSavedFor(s, v)
 		}
 	})
 	return why
@@ -64,7 +69,7 @@ func (m *Member) UntilMounted(ctx context.Context, name string) error {
 	return m.Until(ctx, volumeTimeout, name+" is mounted on every node", func(s *pb.State) (bool, error) {
 		v := s.Volumes[name]
 		if v == nil {
-			return false, connect.NewError(connect.CodeAborted, fmt.Errorf("volume %s was removed in the meantime", name))
+			return false, connect.NewError(connect.CodeAborted, catalog.VolumeRemovedMeanwhile.Err(name))
 		}
 		for id, n := range s.Nodes {
 			if st := v.Status[id]; n.State == pb.NodeState_NODE_STATE_UP && (st.GetState() != "direct" || st.NodeEpoch != n.Epoch) {
@@ -98,7 +103,7 @@ func (m *Member) CheckClosed(ctx context.Context, v *pb.Volume, repair bool) (*k
 	}
 	lane := cluster.CloseVolume{Volume: v.Name}.Lane()
 	if !m.Busy.Begin(lane) {
-		return nil, rpcerr.Refusedf("%s is being opened or closed on this node: try again in a moment", v.Name)
+		return nil, rpcerr.Refused(catalog.VolumeOpeningOrClosing.Err(v.Name))
 	}
 	defer func() { m.Busy.End(lane); m.Poke() }() // the agent then reports the volume as closed again
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{

@@ -2,13 +2,12 @@ package member
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // Until waits until a condition on the local replica holds. what describes the condition in the timeout
@@ -30,9 +29,9 @@ func (m *Member) Until(ctx context.Context, limit time.Duration, what string, ok
 		select {
 		case <-ctx.Done():
 			return connect.NewError(connect.CodeDeadlineExceeded,
-				fmt.Errorf("waited %v until %s, without success: see `clusterctl status` and `clusterctl events`", limit, what))
+				catalog.WaitTimedOut.Err(limit, what))
 		case <-m.Ctx.Done():
-			return connect.NewError(connect.CodeUnavailable, errors.New("clusterd is stopping: retry the command"))
+			return connect.NewError(connect.CodeUnavailable, catalog.ClusterdStopping.Err())
 		case <-next:
 		}
 	}

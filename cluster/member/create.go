@@ -15,8 +15,9 @@ import (
 	"quorate/cluster/consensus"
 	"quorate/cluster/peer"
 	"quorate/cluster/trust"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 )
 
 // joinTimeout is the timeout for a new member to come up.
@@ -96,7 +97,7 @@ func (m *Member) setFirstAddress(ctx context.Context, ip string, tell Teller) er
 func (m *Member) Stays(id uint64) (err error) {
 	m.DB.View(func(s *pb.State) {
 		if n := s.Nodes[id]; n.GetLeaving() {
-			err = rpcerr.Refusedf("node %s is leaving the cluster: run the command again when `clusterctl node list` no longer shows it", n.Name)
+			err = rpcerr.Refused(catalog.NodeIsLeaving.Err(n.Name))
 		}
 	})
 	return err
@@ -110,10 +111,10 @@ type Enrollee struct {
 
 // WaitLeader waits until this node knows a leader.
 func (m *Member) WaitLeader(ctx context.Context) error {
-	return m.waitForRaft(ctx, joinTimeout, "the cluster has a leader", func(s consensus.Status) bool { return s.Leader != 0 })
+	return m.waitForRaft(ctx, joinTimeout, catalog.ClusterHasLeader.With(), func(s consensus.Status) bool { return s.Leader != 0 })
 }
 
-func (m *Member) waitForRaft(ctx context.Context, limit time.Duration, what string, ok func(consensus.Status) bool) error {
+func (m *Member) waitForRaft(ctx context.Context, limit time.Duration, what message.Text, ok func(consensus.Status) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
@@ -123,7 +124,7 @@ func (m *Member) waitForRaft(ctx context.Context, limit time.Duration, what stri
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("waited %v until %s, without success: %w", limit, what, ctx.Err())
+			return catalog.WaitFailed.Err(limit, what, ctx.Err())
 		case <-m.Raft.Done():
 			return m.Raft.Err()
 		case <-changed:
@@ -143,7 +144,7 @@ func (m *Member) Admit(ctx context.Context, others []*Enrollee, tell Teller) err
 	for _, o := range others {
 		tell.Say("node", "add %s", o.Name)
 		if err := m.AdmitOne(ctx, o, joinTimeout); err != nil {
-			return fmt.Errorf("add node %s: %w", o.Name, err)
+			return catalog.NodeAddFailed.Err(o.Name, err)
 		}
 		if text := m.ProcessorLacks(o.Name); text != "" {
 			tell.Warn("processor", "%s", text)
@@ -158,7 +159,7 @@ func (m *Member) Admit(ctx context.Context, others []*Enrollee, tell Teller) err
 // AdmitOne adds a server as a node. If the node is not up within limit, it is removed again.
 func (m *Member) AdmitOne(ctx context.Context, o *Enrollee, limit time.Duration) error {
 	if o.About.Joined {
-		return rpcerr.Refusedf("it is already in cluster %s", o.About.ClusterName)
+		return rpcerr.Refused(catalog.IsInCluster.Err(o.About.ClusterName))
 	}
 	node := &pb.Node{
 		Name: o.Name, Facts: agent.FactsBefore(o.About), ApiPort: uint64(o.About.ApiPort), KeeperPort: uint64(o.About.KeeperPort),
@@ -191,7 +192,7 @@ func (m *Member) AdmitOne(ctx context.Context, o *Enrollee, limit time.Duration)
 	err = m.Until(ctx, limit, o.Name+" is up", func(s *pb.State) (bool, error) {
 		n := s.Nodes[id]
 		if n == nil {
-			return false, fmt.Errorf("node %s was removed in the meantime", o.Name)
+			return false, catalog.NodeRemovedMeanwhile.Err(o.Name)
 		}
 		return n.State == pb.NodeState_NODE_STATE_UP, nil
 	})
@@ -202,8 +203,7 @@ func (m *Member) AdmitOne(ctx context.Context, o *Enrollee, limit time.Duration)
 	if rerr := m.removeFailedNode(ctx, id, o.Name); rerr != nil {
 		return errors.Join(err, rerr)
 	}
-	return fmt.Errorf("%w: it was removed again. The logs of its clusterd and noded have the reason. "+
-		"Solve the problem, and run the same command again", err)
+	return catalog.NodeRemovedAgain.Err(err)
 }
 
 // removeFailedNode removes a node whose join failed. The node may have started anyway, and have a vote by
@@ -222,7 +222,7 @@ func (m *Member) Issue(ctx context.Context, o *Enrollee, req *apipb.JoinRequest)
 	if len(o.About.SigningRequest) == 0 { // this old version signs its own certificate, as do all nodes of such a cluster
 		signer := m.ID.Signer()
 		if signer == nil {
-			return rpcerr.Refusedf("its version %s is too old for this cluster: upgrade it first", o.About.Version)
+			return rpcerr.Refused(catalog.VersionTooOld.Err(o.About.Version))
 		}
 		var err error
 		req.CaCert, req.CaKey, err = signer.PEM()
@@ -255,8 +255,7 @@ func (m *Member) AllCameUp(ctx context.Context, limit time.Duration) error {
 		return missing == "", nil
 	})
 	if err != nil && missing != "" {
-		return rpcerr.Refusedf("node %s was added, but is not up: check that clusterd and noded run there, "+
-			"or remove it with `clusterctl node evict %s`", missing, shell.Quote(missing))
+		return rpcerr.Refused(catalog.NodeAddedNotUp.Err(missing))
 	}
 	return err
 }

@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
@@ -14,6 +13,7 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/vacate"
 	"quorate/csv/volume"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -23,10 +23,10 @@ const volumeTimeout = 60 * time.Second
 // Format creates an empty volume on a disk.
 func (m *Member) Format(ctx context.Context, d *pb.Disk, name string, force bool) error {
 	if err := volume.CheckSize(d.Size); err != nil {
-		return fmt.Errorf("%s cannot be a volume: %w", d.Name, err)
+		return catalog.DirectoryUnfitForVolume.Err(d.Name, err)
 	}
 	if err := m.vacate(ctx, d, force, vacate.LoseContent); connect.CodeOf(err) == connect.CodeFailedPrecondition {
-		return rpcerr.Refusedf("%w. To add the volume that is on it, use --keep", agent.Plain(err))
+		return rpcerr.Refused(catalog.KeepVolumeAdvice.Err(agent.Plain(err)))
 	} else if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (m *Member) Format(ctx context.Context, d *pb.Disk, name string, force bool
 		Lun: m.Lun(cluster.DiskURL(d, m.ID.NodeID)), Volume: name, ClusterId: m.ID.ClusterID, Force: force,
 	}))
 	if connect.CodeOf(err) == connect.CodeAlreadyExists {
-		return rpcerr.Refusedf("%w. To add the volume that is on it, use --keep", agent.Plain(err))
+		return rpcerr.Refused(catalog.KeepVolumeAdvice.Err(agent.Plain(err)))
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
@@ -24,7 +25,7 @@ func (m *Member) FindOnly(name, volume string) (string, error) {
 	m.DB.View(func(s *pb.State) { others = slices.Sorted(maps.Keys(s.Volumes)) })
 	for _, other := range others {
 		if _, err := m.Find(name, other); err == nil && other != found {
-			return "", rpcerr.Invalidf("there is a VM %q on %s and on %s: name the volume with --volume", name, found, other)
+			return "", rpcerr.Invalid(catalog.VMOnTwoVolumes.Err(name, found, other))
 		}
 	}
 	return found, nil
@@ -47,7 +48,7 @@ func (m *Member) UsedByOthers(name, folder string) (path, user string) {
 // uses.
 func (m *Member) ToDelete(name, folder string) (*apipb.VmDeleteResponse, error) {
 	if path, user := m.UsedByOthers(name, folder); path != "" {
-		return nil, rpcerr.Refusedf("%s uses %s, which would be deleted with %s: give it a file of its own first", user, path, name)
+		return nil, rpcerr.Refused(catalog.UsedPathWouldBeDeleted.Err(user, path, name))
 	}
 	place := vm.Place{Folder: folder}
 	settings, err := vm.Load(folder)

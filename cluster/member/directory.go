@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
 	"quorate/csv/directory"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -31,14 +31,13 @@ func (m *Member) AdoptDirectory(ctx context.Context, dir string) (id string, end
 		return "", nil, err
 	}
 	if !filepath.IsAbs(dir) || filepath.Clean(dir) != dir {
-		return "", nil, rpcerr.Invalidf("use the path at which all nodes have the directory mounted: %q is not an absolute path, or is too long",
-			dir)
+		return "", nil, rpcerr.Invalid(catalog.DirectoryNotAbsolute.Err(dir))
 	}
 	ctx, cancel := context.WithTimeout(ctx, directoryTimeout)
 	defer cancel()
 	d := directory.New(dir)
 	if err := m.testDirectory(ctx, d, dir); err != nil {
-		return "", nil, rpcerr.Refusedf("%s cannot be a volume: %w", dir, err)
+		return "", nil, rpcerr.Refused(catalog.DirectoryUnfitForVolume.Err(dir, err))
 	}
 	id = uuid.NewString()
 	if err := d.Mark(ctx, id); err != nil {
@@ -84,7 +83,7 @@ func (m *Member) testDirectory(ctx context.Context, d *directory.Directory, dir 
 	for _, n := range others {
 		if err := m.askDirectory(ctx, t, n, &apipb.AnswerDirectoryRequest{Path: dir, Test: name, Nonce: nonce, Answer: uuid.NewString()},
 			kind); err != nil {
-			faults = append(faults, fmt.Errorf("node %s: %w", n.Name, err))
+			faults = append(faults, catalog.NodeWithCause.Err(n.Name, err))
 		}
 	}
 	return errors.Join(faults...)
@@ -103,7 +102,7 @@ func (m *Member) askDirectory(ctx context.Context, t *directory.Test, n *pb.Node
 	case res.Msg.Error != "":
 		return errors.New(res.Msg.Error)
 	case res.Msg.Kind != kind:
-		return fmt.Errorf("the directory is on %s there, but on %s here", res.Msg.Kind, kind)
+		return catalog.DirectoryFileSystemsDiffer.Err(res.Msg.Kind, kind)
 	}
 	return t.Answered(ctx, n.Name, q.Answer)
 }
@@ -111,7 +110,7 @@ func (m *Member) askDirectory(ctx context.Context, t *directory.Test, n *pb.Node
 // AddDirectory makes a directory a volume.
 func (m *Member) AddDirectory(ctx context.Context, q *apipb.CsvAddRequest) (string, error) {
 	if q.Disk != "" || q.Keep || q.Force {
-		return "", connect.NewError(connect.CodeInvalidArgument, errors.New("a directory is used as it is: omit the disk, --keep and --force"))
+		return "", connect.NewError(connect.CodeInvalidArgument, catalog.DirectoryWithDiskOptions.Err())
 	}
 	id, end, err := m.AdoptDirectory(ctx, q.Path)
 	if err != nil {

@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 
 	"connectrpc.com/connect"
@@ -15,6 +14,7 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/replica"
 	"quorate/cluster/vacate"
+	"quorate/internal/catalog"
 	"quorate/resources"
 	"quorate/resources/filesystem"
 )
@@ -75,7 +75,7 @@ func (m *Member) makeImage(ctx context.Context, s *pb.State, set *pb.ResourceSet
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	if err := filesystem.Create(ctx, m.ImageOf(set.Group, res), size); err != nil {
-		return fmt.Errorf("create the disk %s: %w", res.Name, err)
+		return catalog.DiskCreationFailed.Err(res.Name, err)
 	}
 	return nil
 }
@@ -118,15 +118,13 @@ func (m *Member) prepareLUN(ctx context.Context, set *pb.ResourceSet, force bool
 	case err == nil:
 		return nil
 	case code == connect.CodeNotFound:
-		err = fmt.Errorf("%s is empty: choose a file system for it, as in format=ext4", name)
+		err = catalog.LUNEmpty.Err(name)
 	case code == connect.CodeAlreadyExists && format != "":
-		err = fmt.Errorf("%s is not empty: %w. Without format=, an existing ext4 or XFS file system is used as it is. "+
-			"--force formats the LUN anyway, and its data is lost", name, why)
+		err = catalog.LUNNotEmpty.Err(name, why)
 	case code == connect.CodeAlreadyExists:
-		err = fmt.Errorf("%s cannot be a group's disk: %w, and a group's disk needs ext4 or XFS. With format=ext4 and --force it is formatted, "+
-			"and its data is lost", name, why)
+		err = catalog.LUNFileSystemUnfit.Err(name, why)
 	default:
-		err = fmt.Errorf("%s cannot be a group's disk: %w", name, why)
+		err = catalog.LUNUnfitForGroup.Err(name, why)
 	}
 	return connect.NewError(connect.CodeFailedPrecondition, err)
 }
@@ -149,8 +147,7 @@ func (m *Member) ClearLUNs(ctx context.Context, group string, gone []*pb.Resourc
 			end(false)
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s was removed, but reservation keys may remain on %s: "+
-				"clear them on the SAN before you use it for anything but a group's disk: %w", res.Name, lun.Name, agent.Plain(err)))
+			errs = append(errs, catalog.ReservationKeysMayRemain.Err(res.Name, lun.Name, agent.Plain(err)))
 		}
 	}
 	if len(errs) == 0 {

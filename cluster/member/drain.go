@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"strings"
 	"sync"
 
 	"connectrpc.com/connect"
@@ -10,6 +9,8 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // moversAtOnce is how many VMs are checked concurrently against their target nodes.
@@ -42,14 +43,15 @@ func (m *Member) AskMovers(ctx context.Context, from uint64, plan []*apipb.Drain
 			if err != nil {
 				return
 			}
-			var faults []string
+			var faults []message.Text
 			for _, f := range res.Msg.Findings {
 				if f.Severity == "error" {
-					faults = append(faults, f.Text)
+					faults = append(faults, f.CodedText.Text(f.Text))
 				}
 			}
 			if len(faults) > 0 {
-				l.How, l.Why, l.To = cluster.LeaveNot, strings.Join(faults, "; "), ""
+				why := message.Join(faults, "; ")
+				l.How, l.Why, l.CodedWhy, l.To = cluster.LeaveNot, why.String(), messagepb.Of(why), ""
 			}
 		})
 	}

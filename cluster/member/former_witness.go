@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 	"quorate/quorum/witness"
 )
 
@@ -90,7 +90,7 @@ func (m *Member) eraseWitnessDisk(ctx context.Context, id string) error {
 	url := cluster.DiskURL(d, m.ID.NodeID)
 	lun, err := m.Server.SAN.Open(ctx, url, "erase")
 	if err != nil {
-		return fmt.Errorf("open %s: %w", d.Name, err)
+		return catalog.DiskUnopened.Err(d.Name, err)
 	}
 	defer lun.Close()
 	if owner, err := witness.ClusterOf(ctx, lun); err != nil || owner != m.ID.ClusterID || lun.Info().ID != id {
@@ -127,7 +127,7 @@ func (m *Member) eraseWitnessShare(ctx context.Context, folder string) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("remove %s: %w", folder, err)
+			return catalog.RemovalFailed.Err(folder, err)
 		case <-time.After(shareRetry):
 		}
 	}

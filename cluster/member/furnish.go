@@ -17,9 +17,11 @@ import (
 	"quorate/cluster/replica"
 	"quorate/cluster/vacate"
 	"quorate/disk/san"
+	"quorate/internal/catalog"
 	"quorate/internal/choice"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/quorum"
 )
 
@@ -28,7 +30,7 @@ func (m *Member) setUpStorage(ctx context.Context, r *apipb.CreateRequest, tell 
 	if err := m.newDisks(ctx, r, tell); err != nil {
 		return err
 	}
-	mode, disk, why := r.Quorum, r.Witness, "requested by an administrator"
+	mode, disk, why := r.Quorum, r.Witness, catalog.RequestedByAdministrator.With()
 	switch {
 	case mode == "" && r.Share != "":
 		mode = string(quorum.NodeAndShareMajority)
@@ -37,13 +39,13 @@ func (m *Member) setUpStorage(ctx context.Context, r *apipb.CreateRequest, tell 
 	case mode == "":
 		var c quorum.Choice
 		m.DB.View(func(s *pb.State) { c = quorum.Choose(len(s.Nodes), witnessCandidates(s)) })
-		mode, why, disk = string(c.Mode), c.Why, c.Witness
+		mode, why, disk = string(c.Mode), c.CodedWhy.Or(c.Why), c.Witness
 		if disk == "" {
 			m.explainMissingWitness(ctx, tell)
 		}
 	}
-	tell.Say("quorum", "%s: %s", mode, why)
-	return m.SetQuorum(ctx, WitnessWish{Mode: mode, Disk: disk, Share: r.Share, Force: r.Force}, why)
+	tell.Say("quorum", "%s: %s", mode, why.String())
+	return m.CodedSetQuorum(ctx, WitnessWish{Mode: mode, Disk: disk, Share: r.Share, Force: r.Force}, why)
 }
 
 // witnessCandidates returns the disks that could be the witness.
@@ -70,7 +72,7 @@ func DiskNamed(s *pb.State, name string) (*pb.Disk, error) {
 			return d, nil
 		}
 	}
-	return nil, rpcerr.NotFoundf("there is no disk %q in the cluster: see `clusterctl disk list`, and `clusterctl disk add`", name)
+	return nil, rpcerr.NotFound(catalog.NoSuchClusterDisk.Err(name))
 }
 
 // AddDisks adds one or all of the LUNs that every node sees to the cluster.
@@ -86,8 +88,7 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 		}
 	})
 	if down != "" {
-		return nil, nil, rpcerr.Refusedf("%s is not up, and every node must see a disk: "+
-			"start %s first, or remove it with `clusterctl node evict %s`", down, down, shell.Quote(down))
+		return nil, nil, rpcerr.Refused(catalog.DiskNeedsAllNodes.Err(down))
 	}
 	seen, err := m.discoverLUNs(ctx, nodes, names, which)
 	if err != nil {
@@ -123,8 +124,7 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 		added = append(added, d)
 	}
 	if which != "" && len(added) == 0 {
-		return nil, skipped, rpcerr.NotFoundf("there is no LUN %q that every node sees: "+
-			"log in to its portal on every node with `clusterctl san login`", which)
+		return nil, skipped, rpcerr.NotFound(catalog.LUNNotSeenByAll.Err(which))
 	}
 	return added, skipped, nil
 }
@@ -148,7 +148,7 @@ func (m *Member) discoverLUNs(ctx context.Context, nodes []uint64, names map[uin
 	for _, id := range nodes {
 		luns, err := m.lunsOf(ctx, id, device)
 		if err != nil {
-			return seen, fmt.Errorf("list the LUNs of %s: %w", names[id], err)
+			return seen, catalog.LUNListFailed.Err(names[id], err)
 		}
 		for _, l := range luns {
 			key := l.Id
@@ -215,7 +215,7 @@ func (m *Member) lunsOf(ctx context.Context, id uint64, device string) ([]*apipb
 	var errs []error
 	for _, t := range targets {
 		if t.Error != "" {
-			errs = append(errs, fmt.Errorf("target %s: %s", t.Iqn, t.Error))
+			errs = append(errs, catalog.IscsiTargetWithCause.Err(t.Iqn, t.Error))
 		}
 		out = append(out, t.Luns...)
 	}
@@ -242,27 +242,32 @@ func ReadMode(w WitnessWish) (quorum.Mode, error) {
 	}
 	name, err := choice.Of(w.Mode, modes)
 	if err != nil {
-		return "", fmt.Errorf("invalid quorum mode: %w", err)
+		return "", catalog.QuorumModeInvalid.Err(err)
 	}
 	mode, err := quorum.ParseMode(name)
 	switch {
 	case err != nil:
 		return "", err
 	case w.Disk != "" && !mode.OnDisk():
-		return "", fmt.Errorf("the mode %s has no witness on a disk: omit %q, or choose the mode %s", mode, w.Disk, quorum.NodeAndDiskMajority)
+		return "", catalog.ModeWithoutDisk.Err(mode, w.Disk, quorum.NodeAndDiskMajority)
 	case w.Share != "" && !mode.OnShare():
-		return "", fmt.Errorf("the mode %s has no witness on a share: omit %q, or choose the mode %s", mode, w.Share, quorum.NodeAndShareMajority)
+		return "", catalog.ModeWithoutShare.Err(mode, w.Share, quorum.NodeAndShareMajority)
 	}
 	return mode, nil
 }
 
 // SetQuorum changes the quorum mode, and waits until the votes match it.
 func (m *Member) SetQuorum(ctx context.Context, w WitnessWish, why string) error {
+	return m.CodedSetQuorum(ctx, w, message.Plain(why))
+}
+
+// CodedSetQuorum is SetQuorum for texts with codes.
+func (m *Member) CodedSetQuorum(ctx context.Context, w WitnessWish, why message.Text) error {
 	qm, err := ReadMode(w)
 	if err != nil {
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	cmd := &pb.QuorumSet{Why: why}
+	cmd := &pb.QuorumSet{Why: why.String(), CodedWhy: messagepb.Of(why)}
 	for i := range pb.QuorumMode_name {
 		if cluster.ModeOf(pb.QuorumMode(i)) == string(qm) {
 			cmd.Mode = pb.QuorumMode(i)
@@ -305,10 +310,10 @@ func (m *Member) prepareWitness(ctx context.Context, w WitnessWish, cmd *pb.Quor
 	}
 	// Checked before any write: a disk in use cannot become the witness, even with force.
 	if d.Role != pb.DiskRole_DISK_ROLE_AVAILABLE {
-		return nil, rpcerr.Refusedf("%s is already in use, as %s: choose an available disk", d.Name, cluster.RoleOf(d.Role))
+		return nil, rpcerr.Refused(catalog.WitnessDiskInUse.Err(d.Name, cluster.RoleOf(d.Role)))
 	}
 	if d.Size < quorum.MinWitnessSize {
-		return nil, rpcerr.Refusedf("%s has %d MiB, a witness needs %d MiB", d.Name, d.Size>>20, quorum.MinWitnessSize>>20)
+		return nil, rpcerr.Refused(catalog.WitnessDiskTooSmall.Err(d.Name, d.Size>>20, quorum.MinWitnessSize>>20))
 	}
 	if cmd.Claim, end, err = m.Claim(ctx, d, "witness"); err != nil {
 		return nil, err
@@ -338,7 +343,7 @@ func (m *Member) witnessDisk(name string) (d *pb.Disk, present string, err error
 		}
 		best, rejected := quorum.PickWitness(len(s.Nodes), witnessCandidates(s))
 		if best == nil {
-			err = rpcerr.Refusedf("no disk is suitable as witness: %w", errors.Join(rejected, errors.New("add one with `clusterctl disk add`")))
+			err = rpcerr.Refused(catalog.NoSuitableWitnessDisk.Err(errors.Join(rejected, catalog.AddDiskAdvice.Err())))
 			return
 		}
 		d = s.Disks[best.ID]
@@ -367,8 +372,7 @@ func (m *Member) waitVotes(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			h := m.Witness.Status(voter)
-			return fmt.Errorf("the mode is set, but the votes have not changed yet (the witness is %s here: %s): see `clusterctl quorum show`: %w",
-				h.State, h.Reason, ctx.Err())
+			return catalog.VotesNotChangedYet.Err(h.State, h.Reason, ctx.Err())
 		case <-changed:
 		case <-time.After(200 * time.Millisecond):
 		}
@@ -386,7 +390,7 @@ func (m *Member) NodeNamed(name string) (uint64, error) {
 		}
 	})
 	if found == 0 {
-		return 0, rpcerr.NotFoundf("there is no node %q: see `clusterctl node list`", name)
+		return 0, rpcerr.NotFound(catalog.NoSuchNode.Err(name))
 	}
 	return found, nil
 }

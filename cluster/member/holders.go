@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,7 +10,8 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/agent"
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/trash"
 	"quorate/resources/vm"
 )
@@ -54,7 +54,7 @@ func (m *Member) Holders(ctx context.Context) Holders {
 			all.add(p.UUID, holder)
 		}
 	})
-	entries, _, _ := m.ListTrash(ctx, "") // it fails only for a named volume
+	entries, _, _ := m.CodedListTrash(ctx, "") // it fails only for a named volume
 	for _, e := range entries {
 		if e.Kind == trash.Deleted {
 			all.add(e.UUID, Holder{Name: e.Machine, Tags: m.TagsIn(ctx, e), Tenure: tenureOfDeleted(e.Entry), Deleted: &e})
@@ -120,6 +120,12 @@ func (h Holders) MakersOf(e Trashed) []Holder {
 // ConfirmedTags returns the earlier tags of a VM without those that would bring back a right. A tag that gives somebody a role is kept
 // only if there are holders, and all of them have it. The warning names the tags that were left out.
 func (m *Member) ConfirmedTags(name string, earlier []string, holders []Holder) (tags []string, warning string) {
+	tags, codedWarning := m.CodedConfirmedTags(name, earlier, holders)
+	return tags, codedWarning.String()
+}
+
+// CodedConfirmedTags is ConfirmedTags for texts with codes.
+func (m *Member) CodedConfirmedTags(name string, earlier []string, holders []Holder) (tags []string, warning message.Text) {
 	var dropped []string
 	m.DB.View(func(s *pb.State) {
 		for _, tag := range earlier {
@@ -132,8 +138,7 @@ func (m *Member) ConfirmedTags(name string, earlier []string, holders []Holder) 
 		}
 	})
 	if len(dropped) > 0 {
-		warning = fmt.Sprintf("%s lacks the tags %s, which would give users a role for it: if it is theirs, or a backup schedule "+
-			"selects it by them, add them with `clusterctl vm set %s --tag TAG`", name, strings.Join(dropped, ", "), shell.Quote(name))
+		warning = catalog.TagsDropped.With(name, message.ListOf(dropped, ", "))
 	}
 	return tags, warning
 }

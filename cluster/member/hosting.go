@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/validate"
 	"quorate/disk"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/quorum/witness"
 )
@@ -29,11 +29,11 @@ func (m *Member) formatWitness(ctx context.Context, d *pb.Disk, force bool) erro
 	defer cancel()
 	lun, err := m.Server.SAN.Open(ctx, url, "format")
 	if err != nil {
-		return fmt.Errorf("open %s as witness: %w", url, err)
+		return catalog.WitnessUnopened.Err(url, err)
 	}
 	defer lun.Close()
 	if got := lun.Info().ID; got != d.Id {
-		return fmt.Errorf("%s is now %s, not %s: check the SAN, then run `clusterctl disk add` again", url, got, d.Id)
+		return catalog.WitnessLUNReplaced.Err(url, got, d.Id)
 	}
 	was, foreign := witness.Free(ctx, lun, m.ID.ClusterID)
 	if foreign != nil && (!force || !errors.Is(foreign, witness.ErrForeign)) {
@@ -47,11 +47,10 @@ func (m *Member) formatWitness(ctx context.Context, d *pb.Disk, force bool) erro
 	}
 	caps, err := lun.Capabilities(ctx)
 	if err != nil {
-		return fmt.Errorf("query the capabilities of %s: %w", url, err)
+		return catalog.CapabilitiesUnknown.Err(url, err)
 	}
 	if !caps.Reservations {
-		return fmt.Errorf("%s does not support persistent reservations (SPC-4 5.13), and cannot be a witness: "+
-			"choose a LUN of a SAN that supports them", url)
+		return catalog.WitnessWithoutReservations.Err(url)
 	}
 	if foreign != nil {
 		if err := m.clearWitness(ctx, lun); err != nil {
@@ -67,7 +66,7 @@ func (m *Member) formatWitness(ctx context.Context, d *pb.Disk, force bool) erro
 // clearWitness removes the keys and the header from a LUN that is to become the witness.
 func (m *Member) clearWitness(ctx context.Context, lun disk.LUN) error {
 	if err := witness.Clear(ctx, lun, witness.Key(m.ID.ClusterID, m.ID.NodeID, 0)); err != nil {
-		return fmt.Errorf("erase the old content of %s: %w", lun.Info().URL, err)
+		return catalog.EraseFailed.Err(lun.Info().URL, err)
 	}
 	return nil
 }
@@ -94,7 +93,7 @@ func (m *Member) testWitness(ctx context.Context, d *pb.Disk) error {
 		return nil
 	}
 	if err := validate.Reservations(ctx, members, uuid.NewString(), d.Id); err != nil {
-		return rpcerr.Refusedf("%s cannot be the witness: %w. Choose another LUN, and check it with `clusterctl validate`", d.Name, err)
+		return rpcerr.Refused(catalog.DiskUnfitForWitness.Err(d.Name, err))
 	}
 	return nil
 }

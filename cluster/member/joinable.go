@@ -12,6 +12,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/peer"
 	"quorate/cluster/reach"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -26,9 +27,7 @@ func (m *Member) Joinable(ctx context.Context, o *Enrollee) error {
 		theirs = append(theirs, a.Host)
 	}
 	unreached := func(from, to string, port uint64, err error) error {
-		return rpcerr.Refusedf(
-			"%s cannot reach clusterd of %s on port %d, so %s was not added: check the firewalls, and that clusterd listens on the addresses of "+
-				"the cluster's networks: %w", from, to, port, o.Name, err)
+		return rpcerr.Refused(catalog.NodesCannotConnect.Err(from, to, port, o.Name, err))
 	}
 	var results []*apipb.Reached
 	for _, a := range endpoints(theirs, uint64(o.About.ApiPort)) {

@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/disk/san"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -151,9 +152,7 @@ func (h distinctHosts) add(l *apipb.Lun, node string) error {
 	}
 	key := [2]string{l.Id, l.HostId}
 	if other := h[key]; other != "" {
-		return rpcerr.Refusedf(
-			"%s and %s reach %s with the same NVMe host ID %s, so neither could be fenced: write a new one to /etc/nvme/hostid on one of them, "+
-				"and connect again", other, node, l.Url, l.HostId)
+		return rpcerr.Refused(catalog.NvmeHostIDShared.Err(other, node, l.Url, l.HostId))
 	}
 	h[key] = node
 	return nil

@@ -10,6 +10,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources/media"
 )
@@ -20,7 +21,7 @@ func MediaError(err error) error {
 	case errors.Is(err, media.ErrBadName):
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	case errors.Is(err, media.ErrExists):
-		return rpcerr.Refusedf("%w: use --replace, or another --name", err)
+		return rpcerr.Refused(catalog.ImageExists.Err(err))
 	case errors.Is(err, media.ErrInUse), errors.Is(err, media.ErrNoRoom):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	}
@@ -62,7 +63,7 @@ func (m *Member) BeginMedium(start *apipb.MediumStart) (agent.MediaPlace, *media
 // prepareUpload normalizes the name of an image, and returns the directory for it.
 func (m *Member) prepareUpload(start *apipb.MediumStart) (agent.MediaPlace, error) {
 	if start == nil || start.Size < 0 {
-		return agent.MediaPlace{}, connect.NewError(connect.CodeInvalidArgument, errors.New("the first request must describe the image"))
+		return agent.MediaPlace{}, connect.NewError(connect.CodeInvalidArgument, catalog.UploadWithoutDescription.Err())
 	}
 	var err error
 	if start.Name, err = media.NameOf(start.Name); err != nil {

@@ -6,6 +6,7 @@ import (
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
 
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
@@ -30,7 +31,7 @@ func (m *Member) ChangeMedium(ctx context.Context, name, folder, iso string, for
 		return false, nil
 	}
 	if err := mc.ChangeMedium(ctx, iso, force); err != nil {
-		return true, rpcerr.Refusedf("the change takes effect only at the next start of %s: %w", name, err)
+		return true, rpcerr.Refused(catalog.ChangeAtNextStart.Err(name, err))
 	}
 	m.Log.Info("ISO image changed", zap.String("machine", name), zap.String("medium", iso))
 	return true, nil

@@ -2,8 +2,6 @@ package member
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
@@ -13,6 +11,9 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 	"quorate/resources"
 )
@@ -32,7 +33,7 @@ func (m *Member) MoveTarget(name, node string) (to, from uint64, err error) {
 	s := m.DB.Clone()
 	g := s.Groups[name]
 	if g == nil {
-		return 0, 0, rpcerr.NotFoundf("%q is not a highly available VM: see `clusterctl vm list`", name)
+		return 0, 0, rpcerr.NotFound(catalog.NotHighlyAvailable.Err(name))
 	}
 	if node != "" {
 		for id, n := range s.Nodes {
@@ -40,24 +41,26 @@ func (m *Member) MoveTarget(name, node string) (to, from uint64, err error) {
 				return id, g.Owner, nil
 			}
 		}
-		return 0, 0, rpcerr.NotFoundf("there is no node %q: see `clusterctl node list`", node)
+		return 0, 0, rpcerr.NotFound(catalog.NoSuchNode.Err(node))
 	}
 	candidates := cluster.Candidates(s)
 	for i := range candidates {
 		if candidates[i].ID == g.Owner {
-			candidates[i].Unfit = "the VM is already there"
+			unfit := catalog.AlreadyThere.With()
+			candidates[i].Unfit, candidates[i].CodedUnfit = unfit.String(), unfit
 		} else if candidates[i].Unfit != "" {
 			continue
 		} else if lacks := cluster.CannotRun(g, s.Nodes[candidates[i].ID]); lacks != "" {
-			candidates[i].Unfit = fmt.Sprintf("the VM runs with the CPU model %s, and %s", g.Status.CpuModel, lacks)
+			unfit := catalog.VMCPUModelLacking.With(g.Status.CpuModel, lacks)
+			candidates[i].Unfit, candidates[i].CodedUnfit = unfit.String(), unfit
 		} else {
-			candidates[i].Unfit = cluster.DevicesLacking(s, g, s.Nodes[candidates[i].ID])
+			candidates[i].Unfit, candidates[i].CodedUnfit = cluster.DevicesLacking(s, g, s.Nodes[candidates[i].ID]), message.Text{}
 		}
 	}
 	cluster.Wish(s, g, candidates, time.Now())
 	p := resources.Place(cluster.NeedOf(g), candidates)
 	if p.Node == 0 {
-		return 0, 0, rpcerr.Refusedf("%s cannot be moved: %s", name, p.Explain())
+		return 0, 0, rpcerr.Refused(catalog.CannotBeMoved.Err(name, p.CodedExplain()))
 	}
 	return p.Node, g.Owner, nil
 }
@@ -85,7 +88,7 @@ func (m *Member) movesAt(ctx context.Context, node, id uint64) ([]*apipb.Migrati
 func (m *Member) MovesOf(ctx context.Context, node, id uint64) (*apipb.MigrationUpdate, error) {
 	list, err := m.movesAt(ctx, node, id)
 	if err == nil && len(list) == 0 {
-		err = errors.New("the migration has not started")
+		err = catalog.MigrationNotStarted.Err()
 	}
 	if err != nil {
 		return nil, err
@@ -136,14 +139,14 @@ func (m *Member) migrationInProgress(id uint64, name string) (is bool) {
 
 // unknownOutcome returns the final status, from the database, of a migration whose source does not respond.
 func (m *Member) unknownOutcome(id uint64, name string, err error) *apipb.MigrationUpdate {
+	reason := catalog.SourceNodeSilent.With(message.OfError(err))
 	up := &apipb.MigrationUpdate{
 		Id: id, Vm: name, Done: true, Result: "unknown",
-		Reason: fmt.Sprintf("the source node does not respond (%v): see `clusterctl events`", err),
+		Reason: reason.String(), CodedReason: messagepb.Of(reason),
 	}
 	m.DB.View(func(s *pb.State) {
 		if g := s.Groups[name]; g != nil && g.Migration == nil {
-			up.Reason = fmt.Sprintf("the source node does not respond; the VM now belongs to %s: see `clusterctl events`",
-				cluster.NodeName(s, g.Owner))
+			up.Reason, up.CodedReason = messagepb.Split(catalog.SourceSilentVMSwitched.With(cluster.NodeName(s, g.Owner)))
 		}
 	})
 	return up

@@ -8,6 +8,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message/messagepb"
 )
 
 // queuedMove returns the status of a queued migration, or nil if the migration is not queued.
@@ -28,9 +29,11 @@ func (m *Member) queuedMove(id uint64, name string) (up *apipb.MigrationUpdate) 
 // Waiting returns the status of a queued migration, including what it waits for.
 func Waiting(s *pb.State, q cluster.Queued) *apipb.MigrationUpdate {
 	mig := q.Migration
+	waits := q.CodedWaits.Or(q.Waits)
 	return &apipb.MigrationUpdate{
-		Id: mig.Id, Vm: q.Group, From: cluster.NodeName(s, mig.From), To: cluster.NodeName(s, mig.To), Phase: "queued", Waits: q.Waits,
-		Priority: mig.Priority, AtMs: mig.StartedMs, ExpectedMs: -1,
+		Id: mig.Id, Vm: q.Group, From: cluster.NodeName(s, mig.From), To: cluster.NodeName(s, mig.To), Phase: "queued", Waits: waits.String(),
+		CodedWaits: messagepb.Of(waits),
+		Priority:   mig.Priority, AtMs: mig.StartedMs, ExpectedMs: -1,
 	}
 }
 

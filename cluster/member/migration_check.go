@@ -4,17 +4,18 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
-
-	migrator "quorate/migration/agent"
 
 	"quorate/cluster"
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/qmp"
 	"quorate/migration"
+	migrator "quorate/migration/agent"
 )
 
 // Compare adds findings on whether another node meets a VM's requirements.
@@ -27,18 +28,23 @@ func (m *Member) Compare(ctx context.Context, mc agent.Machine, to uint64, res *
 	}
 	found, err := m.Suits(ctx, settings, volume, to)
 	for _, f := range found {
-		res.Findings = append(res.Findings, Finding(f.Severity, f.What, f.Text))
+		res.Findings = append(res.Findings, CodedFinding(f.Severity, f.What, f.CodedText.Or(f.Text)))
 	}
 	return err
 }
 
 // Finding builds one finding of a migration check.
 func Finding(s migration.Severity, what, text string) *apipb.MigrationFinding {
+	return CodedFinding(s, what, message.Plain(text))
+}
+
+// CodedFinding is Finding for texts with codes.
+func CodedFinding(s migration.Severity, what string, text message.Text) *apipb.MigrationFinding {
 	word := "warning"
 	if s == migration.Fault {
 		word = "error"
 	}
-	return &apipb.MigrationFinding{Severity: word, What: what, Text: text}
+	return &apipb.MigrationFinding{Severity: word, What: what, Text: text.String(), CodedText: messagepb.Of(text)}
 }
 
 // Check fills in the obstacles to a migration, and a forecast.
@@ -52,15 +58,15 @@ func (m *Member) Check(ctx context.Context, mc agent.Machine, to uint64, res *ap
 		volume, port = g.GetVolume(), dst.GetApiPort()
 		ways, opts = agent.MigrationRoutes(s, s.Nodes[m.ID.NodeID], dst), agent.OptionsOf(s, nil)
 		if st := g.GetStatus().GetState(); st != pb.GroupState_GROUP_STATE_ONLINE {
-			res.Findings = append(res.Findings, Finding(migration.Fault,
-				"machine", fmt.Sprintf("%s is not running (it is %s): only a running VM can be migrated live", mc.Name(), cluster.GroupStateOf(st))))
+			res.Findings = append(res.Findings, CodedFinding(migration.Fault,
+				"machine", catalog.CheckNeedsRunningVM.With(mc.Name(), cluster.GroupStateOf(st))))
 		}
-		if why := cluster.Barred(s, g, to); why != "" {
+		if why := cluster.CodedBarred(s, g, to); !why.IsZero() {
 			res.Findings = append(res.Findings,
-				Finding(migration.Fault, "policy", fmt.Sprintf("%s must not run on %s: %s", mc.Name(), dst.GetName(), why)))
+				CodedFinding(migration.Fault, "policy", catalog.MustNotRunOnNode.With(mc.Name(), dst.GetName(), why)))
 		}
 		if dst.GetState() != pb.NodeState_NODE_STATE_UP {
-			res.Findings = append(res.Findings, Finding(migration.Fault, "node", fmt.Sprintf("%s is down", dst.GetName())))
+			res.Findings = append(res.Findings, CodedFinding(migration.Fault, "node", catalog.CheckedNodeDown.With(dst.GetName())))
 		}
 	})
 	settings, err := mc.Now(ctx)
@@ -69,17 +75,17 @@ func (m *Member) Check(ctx context.Context, mc agent.Machine, to uint64, res *ap
 	}
 	found, err := m.Suits(ctx, settings, volume, to)
 	if err != nil {
-		res.Findings = append(res.Findings, Finding(migration.Fault, "path", err.Error()))
+		res.Findings = append(res.Findings, CodedFinding(migration.Fault, "path", message.OfError(err)))
 	}
 	for _, f := range found {
-		res.Findings = append(res.Findings, Finding(f.Severity, f.What, f.Text))
+		res.Findings = append(res.Findings, CodedFinding(f.Severity, f.What, f.CodedText.Or(f.Text)))
 	}
-	way, dial, skipped, err := m.FindRoute(ctx, to, port, ways)
+	way, dial, skipped, err := m.CodedFindRoute(ctx, to, port, ways)
 	for _, text := range skipped {
-		res.Findings = append(res.Findings, Finding(migration.Warning, "path", text))
+		res.Findings = append(res.Findings, CodedFinding(migration.Warning, "path", text))
 	}
 	if err != nil {
-		res.Findings = append(res.Findings, Finding(migration.Fault, "path", err.Error()))
+		res.Findings = append(res.Findings, CodedFinding(migration.Fault, "path", message.OfError(err)))
 		return nil
 	}
 	c, seen, why, err := m.CarriageTo(ctx, mc, to, settings.MemoryMiB, true, opts, dial)
@@ -114,8 +120,8 @@ func (m *Member) forecast(
 	still := mon.Version().LosesChanges(kvm)
 	if kvm.Enabled {
 		if res.DirtyRate, err = mon.DirtyRate(ctx, dirtyRatePeriod); errors.Is(err, qmp.ErrNoDirtyRate) {
-			res.Findings = append(res.Findings, Finding(migration.Warning, "machine",
-				fmt.Sprintf("QEMU could not measure how fast %s changes its memory, so the migration may take longer than forecast", mc.Name())))
+			res.Findings = append(res.Findings, CodedFinding(migration.Warning, "machine",
+				catalog.DirtyRateUnknown.With(mc.Name())))
 		} else if err != nil {
 			return err
 		}
@@ -132,17 +138,16 @@ func (m *Member) forecast(
 	expected := migration.Expected(bytes, rate, res.DirtyRate, pause)
 	if still { // the VM is paused for the whole copy
 		pause = expected
-		res.Findings = append(res.Findings, Finding(migration.Warning, "qemu", fmt.Sprintf("%s is paused while it is copied, "+
-			"because QEMU %v without KVM misses memory changes of a running VM; use KVM, or QEMU 9.0 or later", mc.Name(), mon.Version())))
+		res.Findings = append(res.Findings, CodedFinding(migration.Warning, "qemu", catalog.PausedWhileCopied.With(mc.Name(), mon.Version())))
 	}
 	if seen.Link <= 0 {
-		res.Findings = append(res.Findings, Finding(migration.Warning, "path",
-			"the speed of the network could not be measured: the journal of clusterd on the source node has the reason"))
+		res.Findings = append(res.Findings, CodedFinding(migration.Warning, "path",
+			catalog.NetworkSpeedUnknown.With()))
 		return nil
 	}
 	if expected < 0 {
-		res.Findings = append(res.Findings, Finding(migration.Warning, "machine", fmt.Sprintf("%s changes %d MiB/s of its memory, "+
-			"and the network path carries %d: the copy cannot finish while the VM runs at full speed", mc.Name(), res.DirtyRate>>20, rate>>20)))
+		res.Findings = append(res.Findings,
+			CodedFinding(migration.Warning, "machine", catalog.CopyCannotFinish.With(mc.Name(), res.DirtyRate>>20, rate>>20)))
 		return nil
 	}
 	res.ExpectedMs, res.ExpectedPauseMs = expected.Milliseconds(), pause.Milliseconds()

@@ -1,15 +1,15 @@
 package member
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // PolicySet converts a request into the command that sets a group's policy.
@@ -98,18 +98,22 @@ func (m *Member) failoversSet(r *apipb.GroupSetRequest, p *pb.GroupPolicy) {
 
 // QuorumWithout returns a warning if losing these nodes at once would lose the quorum, and "" otherwise.
 func (m *Member) QuorumWithout(s *pb.State, lost []uint64) string {
+	return m.CodedQuorumWithout(s, lost).String()
+}
+
+// CodedQuorumWithout is QuorumWithout for texts with codes.
+func (m *Member) CodedQuorumWithout(s *pb.State, lost []uint64) message.Text {
 	now := m.Standing()
 	had := now.Stands()
 	for _, id := range lost {
 		now.Here[id] = false
 	}
 	if !had || now.Stands() {
-		return ""
+		return message.Text{}
 	}
 	var names []string
 	for _, id := range lost {
 		names = append(names, cluster.NodeName(s, id))
 	}
-	return fmt.Sprintf("lost if %s were lost at the same time: no VM would start until nodes are back, or until `clusterctl quorum force`",
-		strings.Join(names, " and "))
+	return catalog.QuorumLostWithout.With(message.ListOf(names, " and "))
 }

@@ -2,18 +2,16 @@ package member
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
-	"quorate/internal/rpcerr"
-
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/rpcerr"
 	"quorate/resources"
 )
 
@@ -28,15 +26,13 @@ func (m *Member) AwaitResource(ctx context.Context, group, name string) error {
 			limit += max(0, cluster.TimeoutOf(r)-cluster.ResourceTimeout)
 		}
 	})
-	var fault string
+	var fault message.Text
 	err := m.Until(ctx, limit, name+" of "+group+" runs", func(s *pb.State) (bool, error) {
-		fault = StatusOf(s.Groups[group], name).GetFault()
+		fault = StatusOf(s.Groups[group], name).GetCodedFault().Text(StatusOf(s.Groups[group], name).GetFault())
 		return resourceRuns(s, group, name, epoch, time.Now())
 	})
-	if fault != "" && connect.CodeOf(err) == connect.CodeDeadlineExceeded {
-		return connect.NewError(connect.CodeDeadlineExceeded, fmt.Errorf(
-			"%s of %s is not running after %v. Its last start failed: %s. See `clusterctl resource show %s %s`",
-			name, group, limit, fault, shell.Quote(group), shell.Quote(name)))
+	if !fault.IsZero() && connect.CodeOf(err) == connect.CodeDeadlineExceeded {
+		return connect.NewError(connect.CodeDeadlineExceeded, catalog.ResourceNotRunning.Err(name, group, limit, fault))
 	}
 	return err
 }
@@ -48,33 +44,32 @@ func resourceRuns(s *pb.State, group, name string, epoch uint64, now time.Time) 
 	r, st := ResourceOf(g, name), StatusOf(g, name)
 	switch {
 	case r == nil:
-		return false, rpcerr.NotFoundf("%s of %s was removed in the meantime", name, group)
+		return false, rpcerr.NotFound(catalog.ResourceRemovedMeanwhile.Err(name, group))
 	case g.Desire != pb.Desire_DESIRE_STARTED:
-		return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was stopped in the meantime; %s is one of its resources", group, name))
+		return false, connect.NewError(connect.CodeAborted, catalog.GroupStoppedMeanwhile.Err(group, name))
 	case g.Status.GetEpoch() < epoch:
 		return false, nil
 	case Exhausted(r, st, now):
-		return false, fmt.Errorf("%s of %s failed on %s: %s. See `clusterctl resource show %s %s`, and correct it while the group is off",
-			name, group, cluster.NodeName(s, g.Status.Node), st.Fault, shell.Quote(group), shell.Quote(name))
+		return false, catalog.ResourceFailedOnNode.Err(name, group, cluster.NodeName(s, g.Status.Node), st.CodedFault.Text(st.Fault))
 	}
-	if lacks := failedDependency(g, r, now); lacks != "" {
-		return false, fmt.Errorf("%s of %s waits for %s: see `clusterctl resource list %s`", name, group, lacks, shell.Quote(group))
+	if lacks := failedDependency(g, r, now); !lacks.IsZero() {
+		return false, catalog.ResourceWaitsFor.Err(name, group, lacks)
 	}
 	return g.Status.Epoch == g.Epoch && st.GetState() == string(resources.Online), nil
 }
 
 // failedDependency names a dependency of a resource that has failed permanently. It returns "" if all
 // dependencies can still be met.
-func failedDependency(g *pb.Group, r *pb.Resource, now time.Time) string {
+func failedDependency(g *pb.Group, r *pb.Resource, now time.Time) message.Text {
 	for _, any := range r.Needs {
 		if !slices.ContainsFunc(any.Resources, func(name string) bool {
 			need := ResourceOf(g, name)
-			return need != nil && !Exhausted(need, StatusOf(g, name), now) && failedDependency(g, need, now) == ""
+			return need != nil && !Exhausted(need, StatusOf(g, name), now) && failedDependency(g, need, now).IsZero()
 		}) {
-			return strings.Join(any.Resources, " or ") + ", which has failed"
+			return catalog.WhichHasFailed.With(message.ListOf(any.Resources, " or "))
 		}
 	}
-	return ""
+	return message.Text{}
 }
 
 // Exhausted reports whether a resource has exceeded its restart limit.

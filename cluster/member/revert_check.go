@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -17,8 +16,10 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/resources/vm"
 	"quorate/resources/vm/overlay"
 )
@@ -42,7 +43,7 @@ func (m *Member) CheckRevert(ctx context.Context, r *apipb.CheckpointRevertReque
 	}
 	out := &apipb.CheckpointRevertCheckResponse{Checkpoint: to.Name, LosesMemory: g.Saved != nil || g.Desire == pb.Desire_DESIRE_STARTED}
 	m.DB.View(func(s *pb.State) {
-		if out.NotKept = cluster.RevertNotKept(s, g.Checkpoints); out.NotKept == "" {
+		if out.NotKept, out.CodedNotKept = messagepb.Split(cluster.CodedRevertNotKept(s, g.Checkpoints)); out.NotKept == "" {
 			out.TrashKeepMs = cluster.TrashKeep(s).Milliseconds()
 		}
 	})
@@ -52,23 +53,21 @@ func (m *Member) CheckRevert(ctx context.Context, r *apipb.CheckpointRevertReque
 // checkRevert refuses a revert that would power a VM off, discard its state, and then fail.
 func (m *Member) checkRevert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, k *pb.CheckpointRevert) error {
 	folder := m.Folder(g.Volume, g.Folder)
-	var problems []string
-	remedy := "Nothing was changed"
+	var problems []message.Text
+	remedy := catalog.NothingChanged.With()
 	err := inFolder(ctx, func(context.Context) error { return m.checkRevertFiles(g, to, folder) })
 	switch {
 	case err != nil:
 		return err
 	case to.Memory != nil && !k.WithoutMemory:
 		problems, err = m.resumeProblems(ctx, g, to, folder)
-		remedy += fmt.Sprintf(". Solve that, or boot from the checkpoint's disks with `clusterctl checkpoint revert %s %s --without-memory`",
-			shell.Quote(g.Name), shell.Quote(to.Name))
+		remedy = message.Concat(remedy, catalog.RevertWithoutMemoryAdvice.With(g.Name, to.Name))
 	case g.Desire == pb.Desire_DESIRE_STARTED && !k.StayOff:
 		problems = m.bootProblems(ctx, g, folder)
-		remedy += ". Solve that, or stop the VM first"
+		remedy = message.Concat(remedy, catalog.StopFirstAdvice.With())
 	}
 	if len(problems) > 0 {
-		return rpcerr.Refusedf("%s could not run after a revert to the checkpoint %s: %s. %s",
-			g.Name, to.Name, strings.Join(problems, "; "), remedy)
+		return rpcerr.Refused(catalog.RevertCouldNotRun.Err(g.Name, to.Name, message.Join(problems, "; "), remedy))
 	}
 	return err
 }
@@ -80,17 +79,13 @@ func (m *Member) checkRevertFiles(g *pb.Group, to *pb.Checkpoint, folder string)
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			// A merge may just have removed the file.
 			if now, _ := m.machineNamed(g.Name); now.GetCheckpoints().GetRevision() == g.Checkpoints.Revision {
-				return rpcerr.Refusedf("the checkpoint %s of %s needs %s, which does not exist. Nothing was changed: put the file back, "+
-					"or restore the machine from a backup", to.Name, g.Name, path)
+				return rpcerr.Refused(catalog.CheckpointFileMissing.Err(to.Name, g.Name, path))
 			}
 		}
 	}
 	need := int64(len(disks.All)+1) * revertSpace
 	if free, err := m.Bin(g.Volume).AvailableFor(need); err == nil && free < need {
-		return rpcerr.Refusedf("%s is full: a revert of %s needs %d MiB for new overlays before it can discard the old ones, "+
-			"and %d KiB are free. "+
-			"Nothing was changed: free that much, or make the LUN larger and run `clusterctl csv grow %s`",
-			g.Volume, g.Name, need>>20, free>>10, shell.Quote(g.Volume))
+		return rpcerr.Refused(catalog.RevertNeedsSpace.Err(g.Volume, g.Name, need>>20, free>>10))
 	}
 	if err := m.PrepareTrash(g.Volume); err != nil {
 		return connect.NewError(connect.CodeFailedPrecondition, err)
@@ -99,23 +94,22 @@ func (m *Member) checkRevertFiles(g *pb.Group, to *pb.Checkpoint, folder string)
 }
 
 // resumeProblems lists why a VM's owner cannot resume from the memory of a checkpoint.
-func (m *Member) resumeProblems(ctx context.Context, g *pb.Group, to *pb.Checkpoint, folder string) ([]string, error) {
+func (m *Member) resumeProblems(ctx context.Context, g *pb.Group, to *pb.Checkpoint, folder string) ([]message.Text, error) {
 	path := overlay.StatePath(folder, to.Id)
 	then, err := agent.Awaited(ctx, func() (vm.Settings, error) { return vm.StateSettings(path) })
 	if ctx.Err() != nil {
 		return nil, err
 	} else if err != nil {
-		return []string{"its memory, " + path + ", is missing or damaged"}, nil //nolint:nilerr // the problem says it
+		return []message.Text{catalog.CheckpointMemoryMissing.With(path)}, nil //nolint:nilerr // the problem says it
 	}
 	then.Name = g.Name
 	place := vm.Place{Settings: then, Folder: folder}
-	problems, err := m.StartProblems(ctx, place, to.Memory.By, g.Owner)
+	problems, err := m.CodedStartProblems(ctx, place, to.Memory.By, g.Owner)
 	if err != nil {
-		return nil, fmt.Errorf("nothing was changed, because it is unknown whether the node of %s can resume from the checkpoint: %w",
-			g.Name, err)
+		return nil, catalog.ResumeUnchecked.Err(g.Name, err)
 	}
 	if other, shared := m.SharedWithOthers(place, g.Name); other != "" {
-		problems = append(problems, fmt.Sprintf("the checkpoint's memory has %s, which %s has now", shared, other))
+		problems = append(problems, catalog.CheckpointIdentityTaken.With(shared, other))
 	}
 	if len(problems) > 0 {
 		return problems, nil
@@ -123,25 +117,25 @@ func (m *Member) resumeProblems(ctx context.Context, g *pb.Group, to *pb.Checkpo
 	info := vm.StateInfo{Size: to.Memory.Size, CRC32C: to.Memory.Crc32C}
 	intact, err := agent.Awaited(ctx, func() (bool, error) { return info.Matches(path), nil })
 	if err == nil && !intact {
-		problems = append(problems, "its memory, "+path+", is damaged")
+		problems = append(problems, catalog.CheckpointMemoryDamaged.With(path))
 	}
 	return problems, err
 }
 
 // bootProblems lists the known reasons why a VM's owner cannot start it with its current settings.
-func (m *Member) bootProblems(ctx context.Context, g *pb.Group, folder string) (problems []string) {
+func (m *Member) bootProblems(ctx context.Context, g *pb.Group, folder string) (problems []message.Text) {
 	s, err := agent.Awaited(ctx, func() (vm.Settings, error) { return vm.Load(folder) })
 	if err != nil {
-		return []string{"its settings cannot be read: " + strings.TrimPrefix(err.Error(), "vm: ")}
+		return []message.Text{catalog.SettingsUnreadable.With(strings.TrimPrefix(err.Error(), "vm: "))}
 	}
 	for _, had := range g.Checkpoints.Disks {
 		if !slices.ContainsFunc(s.Disks, func(d vm.Disk) bool { return d.Path == had.Path }) {
-			problems = append(problems, "its settings do not name the disk "+had.Path+" any more")
+			problems = append(problems, catalog.SettingsLackDisk.With(had.Path))
 		}
 	}
 	s.ISO = "" // a VM with checkpoints starts without a missing ISO image
 	place := vm.Place{Settings: s, Folder: folder}
-	more, _ := m.StartProblems(ctx, place, nil, g.Owner) // if the node does not respond, the revert itself reports that
+	more, _ := m.CodedStartProblems(ctx, place, nil, g.Owner) // if the node does not respond, the revert itself reports that
 	return append(problems, more...)
 }
 

@@ -10,6 +10,8 @@ import (
 
 	"quorate/cluster/agent"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -31,8 +33,7 @@ func placesOverNetwork(next *pb.Resource, set map[string]string, others []*pb.Re
 	sets := func(use resources.Use) bool { return resources.ValueOf(next.Type, set, use) != "" }
 	mount := resources.ValueOf(next.Type, next.Settings, resources.UseMount)
 	if sets(resources.UseMount) && !slices.ContainsFunc(mountPlaces, func(place string) bool { return agent.IsBelow(place, mount) }) {
-		return RootAlone("%s may be a directory of the server, and a request over the network can mount disks only below %s",
-			mount, strings.Join(mountPlaces, ", "))
+		return connect.NewError(connect.CodePermissionDenied, catalog.MountPointNeedsRoot.Err(mount, message.ListOf(mountPlaces, ", ")))
 	}
 	if sets(resources.UseMount) {
 		return sharesStayOnDisks(others, append(without(others, next.Name), next))
@@ -42,12 +43,11 @@ func placesOverNetwork(next *pb.Resource, set map[string]string, others []*pb.Re
 		return nil
 	}
 	if agent.DiskOf(path, others) == "" {
-		return RootAlone("%s is not on a disk of the group, and a request over the network cannot share other paths", path)
+		return connect.NewError(connect.CodePermissionDenied, catalog.SharePathNeedsRoot.Err(path))
 	}
 	for option := range strings.SplitSeq(next.Settings["options"], ",") {
 		if !isHarmlessShareOption(option) {
-			return RootAlone("the share option %s may give clients the rights of root, or more than the directory, and a request over "+
-				"the network can neither set it nor change a share that keeps it", option)
+			return connect.NewError(connect.CodePermissionDenied, catalog.ShareOptionNeedsRoot.Err(option))
 		}
 	}
 	return nil
@@ -76,7 +76,7 @@ func sharesStayOnDisks(before, after []*pb.Resource) error {
 	for _, res := range after {
 		path := resources.ValueOf(res.Type, res.Settings, resources.UsePath)
 		if path != "" && agent.DiskOf(path, before) != "" && agent.DiskOf(path, after) == "" {
-			return RootAlone("the share %s would export the server's own %s, unless the share is removed first", res.Name, path)
+			return connect.NewError(connect.CodePermissionDenied, catalog.ShareWouldExportServer.Err(res.Name, path))
 		}
 	}
 	return nil

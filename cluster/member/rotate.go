@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -16,6 +14,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
 	"quorate/cluster/trust"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 )
 
@@ -25,7 +25,7 @@ func checkNewestCATrusted(s *pb.State) error {
 	if step == nil || step.Retire || len(waits) == 0 {
 		return nil
 	}
-	return rpcerr.Refusedf("the CA is being replaced, and %s: continue with `clusterctl trust rotate`, and then retry", waits[0])
+	return rpcerr.Refused(catalog.RotationInProgress.Err(waits[0]))
 }
 
 // CertificatesCount waits until all nodes accept certificates of the newest CA. Most CA changes take only
@@ -110,8 +110,7 @@ func (m *Member) beginRotation(ctx context.Context, tell Teller) error {
 		tell.Say("authority", "a new CA exists from an earlier run, which continues now")
 		return nil
 	case len(down) > 0:
-		return rpcerr.Refusedf("every node gets a new certificate, and must be up for that. These are not up: %s. "+
-			"Start them, or remove them with `clusterctl node evict`", strings.Join(down, ", "))
+		return rpcerr.Refused(catalog.RotationNeedsAllNodes.Err(message.ListOf(down, ", ")))
 	}
 	a, err := trust.NewAuthority(m.ID.ClusterID)
 	if err != nil {
@@ -137,8 +136,7 @@ func (m *Member) awaitRotationStep(ctx context.Context, tell Teller) error {
 		tell.Warn("certificates", "%s", w)
 	}
 	if err != nil && len(waits) > 0 {
-		return connect.NewError(connect.CodeDeadlineExceeded, fmt.Errorf("%s. Old and new certificates are both valid until then: "+
-			"solve the problem, and run `clusterctl trust rotate` again", waits[0]))
+		return connect.NewError(connect.CodeDeadlineExceeded, catalog.RotationWaits.Err(waits[0]))
 	}
 	return err
 }

@@ -15,8 +15,9 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/resources"
 	"quorate/resources/vm"
 )
@@ -60,7 +61,7 @@ func (m *Member) SuitsOff(ctx context.Context, name string, to uint64) error {
 	}
 	switch {
 	case err != nil:
-		return fmt.Errorf("cannot check whether %s can run %s: %w", there, name, err)
+		return catalog.NodeUnchecked.Err(there, name, err)
 	case len(bad) > 0:
 		return connect.NewError(connect.CodeFailedPrecondition, errors.New(strings.Join(bad, "; ")))
 	}
@@ -114,14 +115,11 @@ func (m *Member) Settle(ctx context.Context, name string) error {
 		why = append(why, bad...)
 		i := slices.IndexFunc(candidates, func(c resources.Candidate) bool { return c.ID == id })
 		if i >= 0 {
-			candidates[i].Unfit = strings.Join(bad, "; ")
+			candidates[i].Unfit, candidates[i].CodedUnfit = strings.Join(bad, "; "), message.Text{}
 		}
 		p := resources.Place(cluster.NeedOf(g), candidates)
 		if id = p.Node; id == 0 {
-			return rpcerr.Refusedf(
-				"%s is saved, and no node can restore its state now: %s. The state is kept: solve the problem, and start the VM again. "+
-					"If that is impossible, discard the state with `clusterctl vm discard-state %s`: the contents of the VM's memory are then lost",
-				name, strings.Join(why, "; "), shell.Quote(name))
+			return rpcerr.Refused(catalog.NoNodeRestoresState.Err(name, message.ListOf(why, "; ")))
 		}
 	}
 }

@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 
 	"connectrpc.com/connect"
@@ -14,6 +13,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/quorum"
 	"quorate/quorum/witness"
@@ -35,14 +35,14 @@ func (m *Member) prepareShare(ctx context.Context, dir string, cmd *pb.QuorumSet
 		cmd.WitnessShare = present
 		return func(bool) {}, nil
 	case !filepath.IsAbs(dir):
-		return nil, rpcerr.Invalidf("with --share, use the path at which all nodes have the share mounted: %q is not an absolute path", dir)
+		return nil, rpcerr.Invalid(catalog.SharePathRelative.Err(dir))
 	}
 	ctx, cancel := context.WithTimeout(ctx, formatTimeout)
 	defer cancel()
 	cmd.WitnessShare = witness.NewFolder(dir, m.ID.ClusterID, uuid.NewString()[:8])
 	share := m.Server.Share(cmd.WitnessShare, m.ID.ClusterID)
 	if err := share.Format(ctx, m.Incarnation); err != nil {
-		return nil, rpcerr.Refusedf("create the witness on the share: %w", err)
+		return nil, rpcerr.Refused(catalog.ShareWitnessFailed.Err(err))
 	}
 	end = func(used bool) {
 		if used {
@@ -56,7 +56,7 @@ func (m *Member) prepareShare(ctx context.Context, dir string, cmd *pb.QuorumSet
 	}
 	if err := m.testShare(ctx, share, cmd.WitnessShare); err != nil {
 		end(false)
-		return nil, rpcerr.Refusedf("%s cannot hold the witness: %w", dir, err)
+		return nil, rpcerr.Refused(catalog.ShareUnfit.Err(dir, err))
 	}
 	return end, nil
 }
@@ -87,7 +87,7 @@ func (m *Member) testShare(ctx context.Context, share *witness.Share, folder str
 	var faults []error
 	for _, n := range others {
 		if err := m.probeShare(ctx, n.Id, folder); err != nil {
-			faults = append(faults, fmt.Errorf("node %s: %w", n.Name, err))
+			faults = append(faults, catalog.NodeWithCause.Err(n.Name, err))
 		}
 	}
 	return errors.Join(append(faults, held.Release(ctx))...)

@@ -4,6 +4,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/csv/volume"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -18,11 +19,10 @@ func CheckDiskSize(s *pb.State, v *pb.Volume, size int64) error {
 		return nil
 	}
 	if size > maxDiskSize {
-		return rpcerr.Invalidf("a disk of %d bytes is too large for %s, whose disks can have at most %d bytes (62 TiB): use several disks",
-			size, v.Name, int64(maxDiskSize))
+		return rpcerr.Invalid(catalog.DiskTooLarge.Err(size, v.Name, int64(maxDiskSize)))
 	}
 	if err := cluster.Has(s, cluster.LargeVolumeFormat); err != nil {
-		return rpcerr.Refusedf("a disk of %d bytes on %s has more than 8 TiB: %w", size, v.Name, err)
+		return rpcerr.Refused(catalog.LargeDiskNeedsFormat.Err(size, v.Name, err))
 	}
 	return nil
 }
@@ -33,10 +33,10 @@ func CheckVolumeSize(s *pb.State, name string, size int64) error {
 		return nil
 	}
 	if err := volume.CheckSize(size); err != nil {
-		return rpcerr.Refusedf("%s: %w: make the LUN smaller, and use several volumes", name, err)
+		return rpcerr.Refused(catalog.LUNTooLarge.Err(name, err))
 	}
 	if err := cluster.Has(s, cluster.LargeVolumeFormat); err != nil {
-		return rpcerr.Refusedf("%s: a volume of %d bytes has more than 16 TiB: %w", name, size, err)
+		return rpcerr.Refused(catalog.LargeVolumeNeedsFormat.Err(name, size, err))
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
@@ -26,7 +27,7 @@ func (m *Member) WishOf(place *apipb.StartPlace) (wish cluster.StartWish, err er
 	switch {
 	case place.GetNode() == "":
 	case wish.Best:
-		err = rpcerr.Invalidf("the request names both the node %s and the best node: choose one", place.Node)
+		err = rpcerr.Invalid(catalog.NodeAndBest.Err(place.Node))
 	default:
 		wish.Node, err = m.NodeNamed(place.Node)
 	}
@@ -91,7 +92,7 @@ func (m *Member) StartPlaced(ctx context.Context, r *apipb.VmStartRequest) (clus
 func (m *Member) planStart(name string, wish cluster.StartWish) (plan cluster.StartPlan, err error) {
 	m.DB.View(func(s *pb.State) { plan, err = cluster.PlanStart(s, name, wish, time.Now()) })
 	if err != nil {
-		return plan, rpcerr.Refusedf("%w", err)
+		return plan, rpcerr.Refused(err)
 	}
 	return plan, nil
 }
@@ -154,7 +155,7 @@ func (m *Member) CheckEarlyStart(name string, settings vm.Settings, place *apipb
 		_, err = cluster.PlaceStart(s, &pb.Group{Name: name, Type: cluster.TypeVM, MemoryMib: uint64(settings.MemoryMiB)}, wish, time.Now())
 	})
 	if err != nil {
-		return rpcerr.Refusedf("nothing was changed, because the VM could not start: leave --start out at first. %w", err)
+		return rpcerr.Refused(catalog.EarlyStartWouldFail.Err(err))
 	}
 	return nil
 }

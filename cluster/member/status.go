@@ -9,6 +9,8 @@ import (
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/quorum"
 )
 
@@ -119,11 +121,11 @@ func (m *Member) voteInfo(s *pb.State, standing quorum.Standing) []*apipb.Vote {
 		}
 		switch wanted := slices.Contains(want.Voters, id); {
 		case !standing.Stands():
-			v.Why = "votes cannot be reassigned without a majority"
+			v.Why, v.CodedWhy = messagepb.Split(catalog.VotesNeedMajority.With())
 		case wanted && !v.Vote:
-			v.Why = "it gets its vote once it has caught up"
+			v.Why, v.CodedWhy = messagepb.Split(catalog.VoteAfterCatchingUp.With())
 		case !wanted && v.Vote:
-			v.Why = "it is about to lose its vote: " + v.Why
+			v.Why, v.CodedWhy = messagepb.Split(catalog.AboutToLoseVote.With(v.CodedWhy.Text(v.Why)))
 		}
 		out = append(out, v)
 	}

@@ -11,6 +11,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -21,9 +22,9 @@ func (m *Member) CancelStorageMove(ctx context.Context, name string, send func(*
 		return connect.NewError(connect.CodeNotFound, err)
 	}
 	if g.StorageMove.GetStep() != pb.StorageStep_STORAGE_STEP_COPYING {
-		return rpcerr.Refusedf("%s is not being moved to another volume", name)
+		return rpcerr.Refused(catalog.NoStorageMove.Err(name))
 	}
-	if _, err := m.Propose(ctx, cluster.StorageFailed(name, g.StorageMove.Id, "an administrator cancelled it")); err != nil {
+	if _, err := m.Propose(ctx, cluster.CodedStorageFailed(name, g.StorageMove.Id, catalog.AdministratorCancelled.With())); err != nil {
 		return err
 	}
 	return m.FollowStorageMove(ctx, name, g.StorageMove.Id, send)
@@ -72,7 +73,7 @@ func (m *Member) storageUpdate(ctx context.Context, name string, move uint64) (u
 		g := s.Groups[name]
 		mv := g.GetStorageMove()
 		if mv.GetId() != move {
-			err = rpcerr.NotFoundf("%s was removed, or is now being moved to another volume: see `clusterctl events`", name)
+			err = rpcerr.NotFound(catalog.StorageMoveSuperseded.Err(name))
 			return
 		}
 		owner = g.Owner

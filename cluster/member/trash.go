@@ -21,6 +21,9 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/notes"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/internal/trash"
 	"quorate/resources"
@@ -48,6 +51,12 @@ func (t Trashed) Info(keep time.Duration) *apipb.TrashEntry {
 // ListTrash returns the entries on one volume, or on all for an empty name, oldest first. unreadable has a
 // message for each volume that is omitted.
 func (m *Member) ListTrash(ctx context.Context, only string) (all []Trashed, unreadable []string, err error) {
+	all, codedUnreadable, err := m.CodedListTrash(ctx, only)
+	return all, message.Strings(codedUnreadable), err
+}
+
+// CodedListTrash is ListTrash for texts with codes.
+func (m *Member) CodedListTrash(ctx context.Context, only string) (all []Trashed, unreadable []message.Text, err error) {
 	states := map[string]string{}
 	m.DB.View(func(s *pb.State) {
 		if only != "" {
@@ -61,13 +70,13 @@ func (m *Member) ListTrash(ctx context.Context, only string) (all []Trashed, unr
 	})
 	for _, volume := range slices.Sorted(maps.Keys(states)) {
 		if state := states[volume]; state != "direct" && state != "redirected" {
-			unreadable = append(unreadable, fmt.Sprintf("%s is not available on %s", volume, m.ID.NodeName))
+			unreadable = append(unreadable, catalog.VolumeUnavailable.With(volume, m.ID.NodeName))
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, trashTimeout)
 		entries, err := agent.Awaited(ctx, m.Bin(volume).List)
 		if cancel(); err != nil {
-			unreadable = append(unreadable, fmt.Sprintf("%s: %v", volume, err))
+			unreadable = append(unreadable, catalog.VolumeWithCause.With(volume, message.OfError(err)))
 		}
 		for _, e := range entries {
 			all = append(all, Trashed{e, volume})
@@ -79,7 +88,7 @@ func (m *Member) ListTrash(ctx context.Context, only string) (all []Trashed, unr
 
 // FindTrashed returns the entry with an ID, or the only entry of a VM.
 func (m *Member) FindTrashed(ctx context.Context, named, volume string) (Trashed, error) {
-	all, unreadable, err := m.ListTrash(ctx, volume)
+	all, unreadable, err := m.CodedListTrash(ctx, volume)
 	if err != nil {
 		return Trashed{}, err
 	}
@@ -92,23 +101,36 @@ func (m *Member) FindTrashed(ctx context.Context, named, volume string) (Trashed
 	case 1:
 		return found[0], nil
 	case 0:
-		return Trashed{}, NoTrashEntry(named, unreadable)
+		return Trashed{}, CodedNoTrashEntry(named, unreadable)
 	}
-	var choices []string
+	var choices []message.Text
 	for _, t := range found {
-		choices = append(choices, fmt.Sprintf("%s (%s, on %s)", t.ID, t.Entry, t.Volume))
+		choices = append(choices, catalog.TrashChoice.With(t.ID, t.Entry, t.Volume))
 	}
-	return Trashed{}, rpcerr.Invalidf("the trash has several entries for %q: name one by its ID. They are, the oldest first: %s",
-		named, strings.Join(choices, ", "))
+	return Trashed{}, rpcerr.Invalid(catalog.TrashEntryAmbiguous.Err(named, message.Join(choices, ", ")))
 }
 
 // NoTrashEntry is the error for an entry that ListTrash did not find.
 func NoTrashEntry(named string, unreadable []string) error {
-	text := fmt.Sprintf("the trash has no entry %q: see `clusterctl trash list`, and `clusterctl events` for what has expired", named)
-	return connect.NewError(connect.CodeNotFound, errors.New(strings.Join(append([]string{text}, unreadable...), "; ")))
+	return CodedNoTrashEntry(named, message.Plains(unreadable))
 }
 
-// NoteTrash records an event about the trash of a volume, in the name of the caller.
+// CodedNoTrashEntry is NoTrashEntry for texts with codes.
+func CodedNoTrashEntry(named string, unreadable []message.Text) error {
+	text := catalog.NoSuchTrashEntry.With(named)
+	return connect.NewError(connect.CodeNotFound, message.Join(append([]message.Text{text}, unreadable...), "; ").Err())
+}
+
+// NoteAs records an event of the catalogue in the name of the caller.
+func (m *Member) NoteAs(ctx context.Context, subject string, event message.Text) {
+	if _, err := m.Propose(context.WithoutCancel(ctx), notes.Command(subject, event)); err != nil {
+		m.Log.Warn("cannot record an event", zap.Stringer("event", event), zap.Error(err))
+	}
+}
+
+// NoteTrash records an event without a code, in the name of the caller.
+//
+// Deprecated: Use NoteAs.
 func (m *Member) NoteTrash(ctx context.Context, kind, subject, format string, args ...any) {
 	note := &pb.Note{Level: cluster.Info, Kind: kind, Subject: subject, Text: fmt.Sprintf(format, args...)}
 	if _, err := m.Propose(context.WithoutCancel(ctx), &pb.Command{Kind: &pb.Command_Note{Note: note}}); err != nil {
@@ -169,7 +191,7 @@ func (m *Member) TrashDisk(volume string, c changes.Change) (_ changes.Change, e
 	d := &diskDiscarder{m: m, volume: volume}
 	if k, is := c.(changes.RemoveDisk); is && k.Delete {
 		if err := m.PrepareTrash(volume); err != nil {
-			return nil, nil, rpcerr.Refusedf("%w", err)
+			return nil, nil, rpcerr.Refused(err)
 		}
 		k.Trash = d
 		c = k
@@ -206,7 +228,7 @@ func (m *Member) DropReverted(ctx context.Context, name string, had *pb.Checkpoi
 	if err != nil {
 		return nil
 	}
-	all, _, _ := m.ListTrash(ctx, "") // an entry that is missed here is refused by TrashRestore, and expires
+	all, _, _ := m.CodedListTrash(ctx, "") // an entry that is missed here is refused by TrashRestore, and expires
 	all = slices.DeleteFunc(all, func(t Trashed) bool {
 		return t.Kind != trash.Reverted || checkpoint.BaseOf(had, t.Entry) == nil || checkpoint.BaseOf(g.Checkpoints, t.Entry) != nil
 	})
@@ -218,8 +240,7 @@ func (m *Member) DropReverted(ctx context.Context, name string, had *pb.Checkpoi
 		// A copy of the VM's directory has the same checkpoints.
 		if strings.EqualFold(t.UUID, settings.UUID) && m.Bin(t.Volume).Delete(t.ID) == nil {
 			ids = append(ids, t.ID)
-			m.NoteTrash(ctx, "trash-emptied", t.Volume, "%s is deleted from the trash of %s with the checkpoint %s, on which it is based (%s)",
-				t.Entry, t.Volume, t.Checkpoint.Name, t.ID)
+			m.NoteAs(ctx, t.Volume, catalog.TrashEmptiedWithCheckpoint.With(t.Entry, t.Volume, t.Checkpoint.Name, t.ID))
 		}
 	}
 	return ids
@@ -234,7 +255,7 @@ func (m *Member) RestoreReverted(ctx context.Context, t Trashed, name string, ch
 	}
 	base := checkpoint.BaseOf(g.Checkpoints, t.Entry)
 	if base == nil {
-		return "", "", rpcerr.Refusedf("%s is based on the checkpoint %s, which %s no longer has", t.Entry, t.Checkpoint.Name, name)
+		return "", "", rpcerr.Refused(catalog.BaseCheckpointGone.Err(t.Entry, t.Checkpoint.Name, name))
 	}
 	m.DB.View(func(s *pb.State) { notKept = cluster.RevertNotKept(s, g.Checkpoints) })
 	revert := &pb.CheckpointRevert{Group: name, Id: base.Id, WithoutMemory: true, Trash: t.Volume + "/" + t.ID}

@@ -2,11 +2,11 @@ package member
 
 import (
 	"context"
-	"fmt"
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/peer"
 	"quorate/cluster/trust"
+	"quorate/internal/catalog"
 )
 
 // AskInTurn tries members in order until one responds. If none does, it returns all their errors.
@@ -26,7 +26,7 @@ func AskInTurn[T any](
 		if err == nil {
 			return res, nil
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", other.Name, err))
+		errs = append(errs, catalog.NodeNameWithCause.Err(other.Name, err))
 	}
 	return nil, errs
 }

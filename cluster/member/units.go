@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 
 	"connectrpc.com/connect"
@@ -12,12 +11,20 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
 // CheckUnit refuses a systemd unit that a possible owner of the group lacks or starts by itself. The notes
 // name the nodes that could not be checked.
 func (m *Member) CheckUnit(ctx context.Context, set *pb.ResourceSet) (notes []string, err error) {
+	codedNotes, err := m.CodedCheckUnit(ctx, set)
+	return message.Strings(codedNotes), err
+}
+
+// CodedCheckUnit is CheckUnit for texts with codes.
+func (m *Member) CodedCheckUnit(ctx context.Context, set *pb.ResourceSet) (notes []message.Text, err error) {
 	next := m.resourceAfter(set)
 	if next == nil || next.Type != resources.TypeService || set.Resource.Settings["unit"] == "" {
 		return nil, nil
@@ -39,11 +46,10 @@ func (m *Member) CheckUnit(ctx context.Context, set *pb.ResourceSet) (notes []st
 	all.Wait()
 	for i, n := range owners {
 		if unasked[i] != nil {
-			notes = append(notes, fmt.Sprintf("cannot check on %s whether it has %s (%v): the unit must exist there, "+
-				"and is stopped there if it runs", n.Name, unit, unasked[i]))
+			notes = append(notes, catalog.UnitUnchecked.With(n.Name, unit, message.OfError(unasked[i])))
 		}
 		if refused[i] != nil {
-			refused[i] = fmt.Errorf("on %s: %w", n.Name, refused[i])
+			refused[i] = catalog.OnNodeWithCause.Err(n.Name, refused[i])
 		}
 	}
 	return notes, errors.Join(refused...)
@@ -52,7 +58,7 @@ func (m *Member) CheckUnit(ctx context.Context, set *pb.ResourceSet) (notes []st
 // probeUnit asks a node about a unit.
 func (m *Member) probeUnit(ctx context.Context, n *pb.Node, unit string) (refused, unasked error) {
 	if n.State != pb.NodeState_NODE_STATE_UP {
-		return nil, errors.New("it is not up")
+		return nil, catalog.IsNotUp.Err()
 	}
 	r, done, err := m.RemoteTo(n.Id)
 	if err != nil {

@@ -5,13 +5,13 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // AddUser issues a certificate (PEM) for a user from a signing request (PKCS #10, DER), and records it in the
@@ -54,7 +54,7 @@ func (m *Member) certifyUser(ctx context.Context, csr []byte, add *pb.Administra
 	}
 	block, _ := pem.Decode(signed.Certificate)
 	if block == nil {
-		return nil, errors.New("the new certificate is damaged")
+		return nil, catalog.NewCertificateDamaged.Err()
 	}
 	cert, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {

@@ -1,11 +1,8 @@
 package member
 
 import (
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"connectrpc.com/connect"
 
@@ -13,6 +10,8 @@ import (
 	"quorate/cluster/answer"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/names"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // NetworkFor returns the canonical name of the network for a new NIC, or an error if this node lacks the
@@ -26,15 +25,15 @@ func (m *Member) NetworkFor(name string) (string, error) {
 		}
 		known = slices.Sorted(maps.Keys(s.VirtualNetworks))
 	})
-	there, why, err := m.NetworkAt(name)
+	there, why, err := m.CodedNetworkAt(name)
 	if err != nil {
 		return "", err
 	}
 	if !there {
 		if len(known) > 0 {
-			why += fmt.Sprintf("; the virtual networks are %s", strings.Join(known, ", "))
+			why = message.Concat(why, catalog.KnownVirtualNetworks.With(message.ListOf(known, ", ")))
 		}
-		return "", connect.NewError(connect.CodeFailedPrecondition, errors.New(why))
+		return "", connect.NewError(connect.CodeFailedPrecondition, why.Err())
 	}
 	return name, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/quantity"
 	"quorate/internal/rpcerr"
 )
@@ -26,7 +27,7 @@ func (m *Member) VirtualNetworkChange(r *apipb.VirtualNetworkSetRequest) (*pb.Vi
 	if r.GetTrunk() != "" {
 		var err error
 		if set.Trunk.Ids, err = quantity.VLANs(r.GetTrunk()); err != nil {
-			return nil, rpcerr.Invalidf("trunk: %w", err)
+			return nil, rpcerr.Invalid(catalog.TrunkInvalid.Err(err))
 		}
 	}
 	return set, nil

@@ -3,12 +3,10 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -19,6 +17,8 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/resources"
 	"quorate/resources/vm"
@@ -28,17 +28,17 @@ import (
 func VolumeFor(s *pb.State, name string) (string, error) {
 	if name != "" {
 		if s.Volumes[name] == nil {
-			return "", rpcerr.NotFoundf("there is no volume %q: see `clusterctl csv list`", name)
+			return "", rpcerr.NotFound(catalog.NoSuchVolume.Err(name))
 		}
 		return name, nil
 	}
 	switch names := slices.Sorted(maps.Keys(s.Volumes)); len(names) {
 	case 0:
-		return "", connect.NewError(connect.CodeFailedPrecondition, errors.New("there is no shared volume: add one with `clusterctl csv add`"))
+		return "", connect.NewError(connect.CodeFailedPrecondition, catalog.NoSharedVolume.Err())
 	case 1:
 		return names[0], nil
 	default:
-		return "", rpcerr.Invalidf("there are several volumes: %s. Name one with --volume", strings.Join(names, ", "))
+		return "", rpcerr.Invalid(catalog.VolumeAmbiguous.Err(message.ListOf(names, ", ")))
 	}
 }
 
@@ -68,11 +68,10 @@ func (m *Member) Find(name, volume string) (string, error) {
 		if _, err := os.Stat(vm.SettingsPath(m.Folder(v, name))); err == nil {
 			return v, nil
 		} else if !errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("look for %s on %s: %w", name, v, err)
+			return "", catalog.VMSearchFailed.Err(name, v, err)
 		}
 	}
-	return "", rpcerr.NotFoundf("there is no VM %q on the volumes: %s. Create it with `clusterctl vm create`",
-		name, strings.Join(volumes, ", "))
+	return "", rpcerr.NotFound(catalog.NoVMOnVolumes.Err(name, message.ListOf(volumes, ", ")))
 }
 
 // OwnerOfNew returns the owner for a new VM: this node, unless it is drained, quarantined or lacks KVM.
@@ -95,7 +94,7 @@ func (m *Member) OwnerOfNew(volume string) (owner uint64) {
 func (m *Member) GroupInfo(name string) (*apipb.GroupInfo, error) {
 	s := m.DB.Clone()
 	if s.Groups[name] == nil {
-		return nil, rpcerr.NotFoundf("%q is not a highly available VM: see `clusterctl vm list`, and `clusterctl vm add`", name)
+		return nil, rpcerr.NotFound(catalog.VMNotAdded.Err(name))
 	}
 	return answer.Group(s, s.Groups[name]), nil
 }
@@ -113,11 +112,11 @@ func (m *Member) WantStarted(ctx context.Context, name string) error {
 func (m *Member) BarredEverywhere(name string) (err error) {
 	m.DB.View(func(s *pb.State) {
 		g := s.Groups[name]
-		if g == nil || g.Desire == pb.Desire_DESIRE_STARTED || cluster.Barred(s, g, g.Owner) == "" {
+		if g == nil || g.Desire == pb.Desire_DESIRE_STARTED || cluster.CodedBarred(s, g, g.Owner).IsZero() {
 			return
 		}
 		if p := cluster.ExplainGroup(s, g, time.Now()); p.Node == 0 {
-			err = rpcerr.Refusedf("%s cannot start: %s", name, p.Explain())
+			err = rpcerr.Refused(catalog.CannotStart.Err(name, p.CodedExplain()))
 		}
 	})
 	return err

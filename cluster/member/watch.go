@@ -1,11 +1,10 @@
 package member
 
 import (
-	"fmt"
-
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // watchSet fills in a VM's health monitoring settings. Values that the request omits are kept.
@@ -31,14 +30,14 @@ func (m *Member) watchSet(r *apipb.GroupSetRequest, set *pb.GroupPolicySet) erro
 			case answer.WatchQEMU:
 				w.Qemu = true
 			default:
-				return fmt.Errorf("--watch cannot be %q: choose agent, disk, qemu or none, and name a service with --watch-service", what)
+				return catalog.WatchInvalid.Err(what)
 			}
 		}
 	}
 	if r.WatchAction != nil {
 		act, known := answer.WatchActs[*r.WatchAction]
 		if !known {
-			return fmt.Errorf("the action for a VM cannot be %q: choose event, reset or move", *r.WatchAction)
+			return catalog.NoSuchWatchAction.Err(*r.WatchAction)
 		}
 		w.Act = act
 	}

@@ -12,6 +12,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/protection"
 	"quorate/protection/store"
@@ -31,7 +32,7 @@ func setArchive(ctx context.Context, t *pb.BackupTarget, a *apipb.BackupArchive)
 		AccessKey: strings.TrimSpace(a.AccessKey), SecretKey: strings.TrimSpace(a.SecretKey),
 	}
 	if err := backupjob.ArchiveOf(t).Validate(); err != nil {
-		return rpcerr.Invalidf("%w", err)
+		return rpcerr.Invalid(err)
 	}
 	_, err := archived(ctx, t, "quorate-test") // listing a nonexistent VM succeeds only with a valid key
 	return err
@@ -43,7 +44,7 @@ func archived(ctx context.Context, t *pb.BackupTarget, machine string) ([]string
 	defer cancel()
 	ids, err := backupjob.ArchiveOf(t).Indexes(ctx, machine)
 	if err != nil {
-		return nil, rpcerr.Refusedf("%s cannot be read: %w", t.Archive.Url, err)
+		return nil, rpcerr.Refused(catalog.FileUnreadable.Err(t.Archive.Url, err))
 	}
 	slices.Sort(ids)
 	return ids, nil
@@ -55,7 +56,7 @@ func archivedUnder(ctx context.Context, t *pb.BackupTarget, machine string) (ids
 	defer cancel()
 	others, err := store.ArchivedDirectories(listing, backupjob.ArchiveOf(t), machine)
 	if err != nil {
-		return nil, nil, rpcerr.Refusedf("%s cannot be read: %w", t.Archive.Url, err)
+		return nil, nil, rpcerr.Refused(catalog.FileUnreadable.Err(t.Archive.Url, err))
 	}
 	directories = map[string]string{}
 	for _, directory := range append([]string{machine}, others...) {
@@ -84,10 +85,10 @@ func (h *Handlers) BackupFetch(
 		return nil, err
 	}
 	if t.Archive == nil {
-		return nil, rpcerr.Refusedf("%s has no archive: give it one with `clusterctl backup target set --archive`", t.Name)
+		return nil, rpcerr.Refused(catalog.TargetWithoutArchive.Err(t.Name))
 	}
 	if err := protection.CheckMachine(c.GetMachine()); err != nil {
-		return nil, rpcerr.Invalidf("%w", err)
+		return nil, rpcerr.Invalid(err)
 	}
 	res := &apipb.BackupFetchResponse{}
 	var directories map[string]string
@@ -99,8 +100,7 @@ func (h *Handlers) BackupFetch(
 		id = res.Archived[len(res.Archived)-1]
 	}
 	if !slices.Contains(res.Archived, id) {
-		return nil, rpcerr.NotFoundf("%s has no such restore point of %q (the spelling must match exactly): "+
-			"see `clusterctl backup fetch --list`", t.Archive.Url, c.Machine)
+		return nil, rpcerr.NotFound(catalog.ArchiveLacksPoint.Err(t.Archive.Url, c.Machine))
 	}
 	st, err := open(ctx, m, t)
 	if err != nil {
@@ -110,8 +110,7 @@ func (h *Handlers) BackupFetch(
 	if have, err := st.Inventory(ctx, directories[id]); err != nil {
 		return nil, withRPCCode(err)
 	} else if len(have) > 0 {
-		return nil, rpcerr.Refusedf("%s has restore points of %s: add an empty directory as another target with the same --archive, "+
-			"and fetch there", t.Name, c.Machine)
+		return nil, rpcerr.Refused(catalog.FetchIntoUsedTarget.Err(t.Name, c.Machine))
 	}
 	if err := st.Fetch(ctx, directories[id], id, backupjob.ArchiveOf(t)); err != nil {
 		return nil, withRPCCode(err)

@@ -20,9 +20,12 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/claim"
 	"quorate/cluster/internal/fill"
+	"quorate/cluster/internal/notes"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/qmp"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/protection"
 	"quorate/protection/export"
 	"quorate/protection/store"
@@ -49,7 +52,7 @@ func (h *Handlers) BackupAttach(
 	ctx context.Context, req *connect.Request[apipb.BackupAttachRequest],
 ) (*connect.Response[apipb.BackupAttachResponse], error) {
 	if ms := req.Msg.ForMs; ms < 0 || ms > longestAttach.Milliseconds() {
-		return nil, rpcerr.Invalidf("disks can be attached for at most 7 days: write the time as in --for 2h")
+		return nil, rpcerr.Invalid(catalog.AttachTooLong.Err())
 	}
 	r, err := h.read(ctx, req.Msg.Point, req.Msg.Key, nil)
 	if err != nil {
@@ -64,7 +67,7 @@ func (h *Handlers) BackupAttach(
 		res, err := r.attach(ctx, name, req.Msg)
 		return connect.NewResponse(res), err
 	case access.CallerOf(ctx).Role == access.Node:
-		return nil, rpcerr.Refusedf("%s has just moved to another node: repeat the command", name)
+		return nil, rpcerr.Refused(catalog.VMJustMoved.Err(name))
 	}
 	node, done, err := r.m.ClusterOf(owner)
 	if err != nil {
@@ -79,11 +82,11 @@ func runningOn(r reading, name string) (owner uint64, err error) {
 		g := s.Groups[name]
 		switch tooOld := cluster.Has(s, cluster.AttachFormat); {
 		case tooOld != nil:
-			err = rpcerr.Refusedf("disks cannot be attached: %w", tooOld)
+			err = rpcerr.Refused(catalog.AttachImpossible.Err(tooOld))
 		case g.GetType() != cluster.TypeVM:
-			err = rpcerr.NotFoundf("there is no highly available VM %q: name a running one with --to", name)
+			err = rpcerr.NotFound(catalog.AttachTargetMissing.Err(name))
 		case g.Desire != pb.Desire_DESIRE_STARTED || g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE:
-			err = rpcerr.Refusedf("%s does not run: start it with `clusterctl vm start %s`, or name another VM with --to", name, shell.Quote(name))
+			err = rpcerr.Refused(catalog.AttachTargetOff.Err(name))
 		}
 		owner = g.GetOwner()
 	})
@@ -111,7 +114,8 @@ func (r reading) attach(ctx context.Context, name string, req *apipb.BackupAttac
 	go func() {
 		defer cancel()
 		defer unhook()
-		task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_ATTACH, Machine: name, Detail: "from " + r.Machine + "@" + r.ID}
+		detail := catalog.TaskFromPoint.With(r.Machine, r.ID)
+		task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_ATTACH, Machine: name, Detail: detail.String(), CodedDetail: messagepb.Of(detail)}
 		ended <- r.m.Claims.Run(lasting, task, func(ctx context.Context) error { return a.run(ctx, limit, attached) })
 	}()
 	select {
@@ -131,10 +135,10 @@ func (a attachment) run(ctx context.Context, limit time.Duration, attached chan<
 	if err != nil {
 		return err
 	} else if mc == nil {
-		return rpcerr.Refusedf("%s has just stopped, or moved to another node: repeat the command", name)
+		return rpcerr.Refused(catalog.VMStoppedOrMoved.Err(name))
 	}
 	if a.res.Bus, err = mc.Settings().AttachBus(a.res.Bus); err != nil {
-		return rpcerr.Refusedf("%s cannot get the disks: %w", name, err)
+		return rpcerr.Refused(catalog.CannotGetDisks.Err(name, err))
 	}
 	serving, hangUp := context.WithCancel(ctx)
 	defer hangUp()
@@ -147,10 +151,9 @@ func (a attachment) run(ctx context.Context, limit time.Duration, attached chan<
 	reset, done, err := mc.Attach(plugging, id, a.res.Bus, disks)
 	release()
 	defer done()
-	why := "they could not all be attached"
+	why := catalog.NotAllAttached.With()
 	if a.res.Task = id; err == nil {
-		record(ctx, a.m, note("backup-attached", name, "%s has the disks %s of the restore point %s of %s",
-			name, strings.Join(a.res.Disks, ", "), a.ID, a.Machine))
+		record(ctx, a.m, notes.Command(name, catalog.BackupAttached.With(name, message.ListOf(a.res.Disks, ", "), a.ID, a.Machine)))
 		close(attached)
 		why = a.await(ctx, limit, reset)
 	}
@@ -158,25 +161,25 @@ func (a attachment) run(ctx context.Context, limit time.Duration, attached chan<
 	if detachErr := a.m.Detach(context.WithoutCancel(ctx), name, id); err != nil || detachErr != nil {
 		return errors.Join(err, detachErr)
 	}
-	record(ctx, a.m, note("backup-detached", name, "%s no longer has the disks of the restore point %s: %s", name, a.ID, why))
+	record(ctx, a.m, notes.Command(name, catalog.BackupDetached.With(name, a.ID, why)))
 	return ctx.Err() // so that a cancelled task does not count as one that had finished before
 }
 
 // await returns why the disks must be detached.
-func (a attachment) await(ctx context.Context, limit time.Duration, reset <-chan qmp.Event) (why string) {
+func (a attachment) await(ctx context.Context, limit time.Duration, reset <-chan qmp.Event) (why message.Text) {
 	for over := time.After(limit); ; {
 		changed := a.m.DB.Next()
-		if a.m.DB.View(func(s *pb.State) { why = cluster.InterruptsAttachment(s, a.res.Machine) }); why != "" {
-			return why + " needs that"
+		if a.m.DB.View(func(s *pb.State) { why = cluster.CodedInterruptsAttachment(s, a.res.Machine) }); !why.IsZero() {
+			return catalog.NeededBy.With(why)
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return "their task was cancelled"
+			return catalog.TheirTaskCancelled.With()
 		case <-over:
-			return "their time is over"
+			return catalog.TheirTimeOver.With()
 		case <-reset: // the guest could take a copy for its own file system, which has the same IDs
-			return "it was restarted or stopped"
+			return catalog.RestartedOrStopped.With()
 		}
 	}
 }
@@ -213,7 +216,7 @@ func (a attachment) serve(ctx context.Context, folder string) (disks []vm.Attach
 func namelessOverlay(folder string, size int64) (*os.File, error) {
 	path := filepath.Join(folder, fmt.Sprint(".making-overlay-", time.Now().UnixNano()))
 	if err := store.Overlay(path, "", size); err != nil {
-		return nil, fmt.Errorf("the VM's volume needs space for what the guest writes to the disks: %w", err)
+		return nil, catalog.AttachNeedsSpace.Err(err)
 	}
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	return f, errors.Join(err, os.Remove(path))

@@ -2,16 +2,16 @@ package protect
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
-	"quorate/cluster"
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/protection/store"
 	"quorate/resources/vm"
@@ -85,8 +85,7 @@ func RecordName(ctx context.Context, m *member.Member, folder, old, name string,
 				err = st.Rename(limited, who, name)
 			}
 			if err != nil {
-				m.Moves.TellEvent(cluster.Warning, "job-failed", name, fmt.Sprintf(
-					"until the next backup of %s, the backup target %s knows it only as %s: %v", name, t.Name, old, err))
+				m.Note(name, catalog.JobFailedBackupRename.With(name, t.Name, old, message.OfError(err)))
 			}
 		})
 	}
@@ -101,9 +100,7 @@ func needsNewIdentity(ctx context.Context, point reading, p vm.FromPoint, name s
 		return isCopy, nil
 	}
 	if typed := req.Point.GetMachine(); req.NewName == "" && typed != name && point.m.Known(typed) {
-		return false, rpcerr.Refusedf("the restore point %s belongs to the VM that is now named %s, not to the current %s: "+
-			"use that name, or restore with --as NAME",
-			point.ID, name, typed)
+		return false, rpcerr.Refused(catalog.PointOfRenamedVM.Err(point.ID, name, typed))
 	}
 	restored, _, _, err := p.Settings()
 	if err != nil {
@@ -113,9 +110,7 @@ func needsNewIdentity(ctx context.Context, point reading, p vm.FromPoint, name s
 	case present == restored.UUID:
 		return false, nil
 	case present != "" && name == point.Machine:
-		return false, rpcerr.Refusedf("the restore point %s belongs to another VM that was named %s (UUID %s, not %s): "+
-			"restore it with --as NAME, or delete %s first",
-			point.ID, name, restored.UUID, present, name)
+		return false, rpcerr.Refused(catalog.PointOfNamesake.Err(point.ID, name, restored.UUID, present))
 	}
 	return isCopy, nil
 }

@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
 
@@ -38,7 +39,7 @@ func (h *Handlers) BackupRun(
 	ctx context.Context, r *connect.Request[apipb.BackupRunRequest],
 ) (*connect.Response[apipb.BackupJobsResponse], error) {
 	if r.Msg.All == (len(r.Msg.Machines) > 0) {
-		return nil, rpcerr.Invalidf("name the VMs to back up, or use --all")
+		return nil, rpcerr.Invalid(catalog.VMsToBackUpMissing.Err())
 	}
 	m, err := h.current(ctx)
 	if err != nil {
@@ -144,7 +145,7 @@ func (h *Handlers) BackupCancel(
 	ctx context.Context, r *connect.Request[apipb.BackupCancelRequest],
 ) (*connect.Response[apipb.BackupCancelResponse], error) {
 	if r.Msg.All == (r.Msg.Machine != "" || r.Msg.Job != 0) {
-		return nil, rpcerr.Invalidf("name a VM, or use --job or --all")
+		return nil, rpcerr.Invalid(catalog.BackupToCancelMissing.Err())
 	}
 	m, err := h.member()
 	if err != nil {

@@ -11,6 +11,9 @@ import (
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
@@ -144,7 +147,7 @@ func (r reading) tagsOfNew(ctx context.Context, p vm.FromPoint, original vm.Sett
 	if caller := access.CallerOf(ctx); caller.AdministersByTagOnly() { // other tags would give the copy to other users
 		r.m.DB.View(func(s *pb.State) { tags = caller.AdministeredAmong(s.Groups[r.Machine].GetTags()) })
 		if len(tags) == 0 {
-			return nil, rpcerr.Refusedf("%s has just been renamed or given to other users: see `clusterctl vm list`", r.Machine)
+			return nil, rpcerr.Refused(catalog.RenamedOrGivenAway.Err(r.Machine))
 		}
 		return tags, nil
 	}
@@ -159,14 +162,14 @@ func (r reading) tagsOfNew(ctx context.Context, p vm.FromPoint, original vm.Sett
 	if !p.Renew && slices.ContainsFunc(holders, func(h member.Holder) bool { return h.Deleted == nil }) {
 		holders = nil // a second VM with the same identity would stay with these users when the first is handed over
 	}
-	tags, warning := r.m.ConfirmedTags(to.Name, tags, holders)
+	tags, warning := r.m.CodedConfirmedTags(to.Name, tags, holders)
 	addWarning(to, warning)
 	return tags, nil
 }
 
-func addWarning(to *apipb.BackupUpdate, text string) {
-	if to.Warning != "" && text != "" {
-		to.Warning += "; "
+func addWarning(to *apipb.BackupUpdate, text message.Text) {
+	if to.Warning != "" && !text.IsZero() {
+		to.Warning, to.CodedWarning = messagepb.Split(catalog.BeforeSemicolon.With(to.CodedWarning.Text(to.Warning)))
 	}
-	to.Warning += text
+	to.Warning, to.CodedWarning = messagepb.Split(message.Concat(to.CodedWarning.Text(to.Warning), text))
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -16,11 +15,14 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/notes"
 	"quorate/cluster/member"
 	"quorate/cluster/names"
 	"quorate/cluster/names/namespb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/protection"
 	"quorate/protection/store"
 )
@@ -72,7 +74,7 @@ func (p stored) info() *apipb.BackupPointInfo {
 func pointsIn(ctx context.Context, m *member.Member, t *pb.BackupTarget, vms identities) (out []stored, err error) {
 	st, err := targetsOf(m).Open(ctx, t, listStall)
 	if err != nil {
-		return nil, fmt.Errorf("target %s: %w", t.Name, err)
+		return nil, catalog.IscsiTargetWithCause.Err(t.Name, err)
 	}
 	own := slices.Clone(t.FormerClusters)
 	m.DB.View(func(s *pb.State) { own = append(own, s.Cluster.GetId(), s.Cluster.GetName()) })
@@ -87,7 +89,7 @@ func pointsIn(ctx context.Context, m *member.Member, t *pb.BackupTarget, vms ide
 		out = append(out, p)
 	}
 	if err != nil {
-		return out, fmt.Errorf("target %s: %w", t.Name, err)
+		return out, catalog.IscsiTargetWithCause.Err(t.Name, err)
 	}
 	return out, nil
 }
@@ -176,8 +178,7 @@ func (h *Handlers) BackupList(
 	for _, p := range points {
 		res.Points = append(res.Points, p.info())
 		if p.Damage != "" && p.Format == 0 { // its index is unreadable, so its details are missing from the list
-			faults = append(faults, fmt.Errorf("target %s: %s: %s; remove it with `clusterctl backup remove %s`",
-				p.target.Name, p.Machine, p.Damage, shell.Quote(p.Machine+"@"+p.ID)))
+			faults = append(faults, catalog.DamagedPointInTarget.Err(p.target.Name, p.Machine, p.Damage, p.Machine+"@"+p.ID))
 		}
 	}
 	for _, err := range faults {
@@ -192,7 +193,7 @@ func meansLatest(point string) bool { return point == "" || strings.EqualFold(po
 // unreadable.
 func findRestorePoint(ctx context.Context, m *member.Member, c *apipb.BackupChoice) (stored, error) {
 	if c.GetMachine() == "" {
-		return stored{}, rpcerr.Invalidf("name a VM: see `clusterctl backup list`")
+		return stored{}, rpcerr.Invalid(catalog.VMNameMissing.Err())
 	}
 	targets, err := targetsNamed(m, c.Target)
 	if err != nil {
@@ -211,36 +212,32 @@ func findRestorePoint(ctx context.Context, m *member.Member, c *apipb.BackupChoi
 	points := pointsForName(m, all, c.Machine)
 	switch {
 	case len(faults) > 0 && len(points) > 0:
-		return stored{}, rpcerr.Refusedf("not all restore points of %s can be read (%w): name one in full, from `clusterctl backup list`",
-			c.Machine, errors.Join(faults...))
+		return stored{}, rpcerr.Refused(catalog.PointsUnreadable.Err(c.Machine, errors.Join(faults...)))
 	case len(faults) > 0:
 		return stored{}, withRPCCode(errors.Join(faults...))
 	case len(points) == 0:
-		return stored{}, rpcerr.NotFoundf("there is no backup of %q: see `clusterctl backup list`", c.Machine)
+		return stored{}, rpcerr.NotFound(catalog.NoBackupOfVM.Err(c.Machine))
 	case meansLatest(id):
 		return latest(points)
 	}
 	switch points = slices.DeleteFunc(points, func(p stored) bool { return !strings.HasPrefix(p.ID, id) }); len(points) {
 	case 0:
-		return stored{}, rpcerr.NotFoundf("%s has no restore point %q: see `clusterctl backup list`", c.Machine, id)
+		return stored{}, rpcerr.NotFound(catalog.NoSuchRestorePoint.Err(c.Machine, id))
 	case 1:
 		return points[0], nil
 	}
-	return stored{}, rpcerr.Invalidf("%d restore points of %s begin with %q: name one in full, from `clusterctl backup list`",
-		len(points), c.Machine, id)
+	return stored{}, rpcerr.Invalid(catalog.PointAmbiguous.Err(len(points), c.Machine, id))
 }
 
 // latest returns the last restore point for a name, or an error if the choice is ambiguous.
 func latest(points []stored) (stored, error) {
 	p := points[len(points)-1]
-	list := "`clusterctl backup list " + shell.Quote(p.Machine) + "`"
+	list := catalog.BackupListCommand.With(p.Machine)
 	switch {
 	case p.namesake:
-		return stored{}, rpcerr.NotFoundf("there is no backup of %s, only of another VM that had its name: "+
-			"name a restore point in full, from %s", p.Machine, list)
+		return stored{}, rpcerr.NotFound(catalog.OnlyBackupOfNamesake.Err(p.Machine, list))
 	case p.foreign && slices.ContainsFunc(points, func(other stored) bool { return !other.foreign && !other.namesake && other.Labels != nil }):
-		return stored{}, rpcerr.Refusedf("another cluster, %s, created the latest restore point of %s: name a restore point in full, from %s",
-			p.Labels[backupjob.LabelCluster], p.Machine, list)
+		return stored{}, rpcerr.Refused(catalog.LatestPointOfOtherCluster.Err(p.Labels[backupjob.LabelCluster], p.Machine, list))
 	}
 	return p, nil
 }
@@ -277,7 +274,7 @@ func (h *Handlers) BackupRemove(
 	ctx context.Context, r *connect.Request[apipb.BackupRemoveRequest],
 ) (*connect.Response[apipb.BackupPointInfo], error) {
 	if strings.TrimSpace(r.Msg.Point.GetPoint()) == "" {
-		return nil, rpcerr.Invalidf("name the restore point to remove, as in MACHINE@POINT: see `clusterctl backup list`")
+		return nil, rpcerr.Invalid(catalog.PointToRemoveMissing.Err())
 	}
 	m, err := h.current(ctx)
 	if err != nil {
@@ -292,7 +289,7 @@ func (h *Handlers) BackupRemove(
 		return nil, withRPCCode(err)
 	}
 	if m.DB.View(func(s *pb.State) { err = cluster.CheckUnused(s, p.fillSource()) }); err != nil {
-		return nil, rpcerr.Refusedf("%s cannot be removed: %w", p.ID, err)
+		return nil, rpcerr.Refused(catalog.BackupTargetInUse.Err(p.ID, err))
 	}
 	removal, err := st.RemovePoints(ctx, p.directory, p.ID)
 	if removal.Refused != nil {
@@ -309,13 +306,13 @@ func (h *Handlers) BackupRemove(
 		}
 	}
 	record(ctx, m, &pb.Command{Kind: &pb.Command_BackupLatest{BackupLatest: latest}})
-	record(ctx, m, note("backup-removed", p.Machine, "the restore point %s of %s was removed from %s", p.ID, p.Machine, p.target.Name))
+	record(ctx, m, notes.Command(p.Machine, catalog.BackupRemoved.With(p.ID, p.Machine, p.target.Name)))
 	if err != nil {
-		return nil, fmt.Errorf("the restore point %s of %s was removed, but not all space was freed: %w", p.ID, p.Machine, err)
+		return nil, catalog.SpaceNotFreed.Err(p.ID, p.Machine, err)
 	}
 	info := p.info()
 	if why := removal.Retained[p.ID]; why != nil {
-		info.Retained = why.Error()
+		info.Retained, info.CodedRetained = messagepb.Split(message.OfError(why))
 	}
 	return connect.NewResponse(info), nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
@@ -27,10 +28,9 @@ func (r reading) guestDisks(ctx context.Context, named ...string) (disks []vm.Di
 	for _, name := range named {
 		d, err := changes.DiskNamed(settings, name)
 		if err != nil {
-			return nil, rpcerr.NotFoundf("the restore point %s of %s: %w", r.ID, r.Machine, err)
+			return nil, rpcerr.NotFound(catalog.PointWithCause.Err(r.ID, r.Machine, err))
 		} else if _, stored := r.Disk(d.Path); !stored {
-			return nil, rpcerr.NotFoundf("%s was left out of the restore point %s of %s: `clusterctl backup list` shows the others",
-				d.Path, r.ID, r.Machine)
+			return nil, rpcerr.NotFound(catalog.DiskLeftOut.Err(d.Path, r.ID, r.Machine))
 		}
 		if !slices.Contains(disks, d) {
 			disks = append(disks, d)

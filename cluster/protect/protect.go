@@ -11,19 +11,18 @@ package protect
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
-	"quorate/cluster"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/protection/store"
 	"quorate/resources/vm"
@@ -58,9 +57,9 @@ func withRPCCode(err error) error {
 	case errors.Is(err, store.ErrNotFound):
 		return connect.NewError(connect.CodeNotFound, err)
 	case errors.Is(err, store.ErrNeedsKey):
-		return rpcerr.Refusedf("%w: name the file with --key-file", err)
+		return rpcerr.Refused(catalog.KeyFileNeeded.Err(err))
 	case errors.Is(err, store.ErrDamaged):
-		return fmt.Errorf("%w; `clusterctl backup list` shows the other restore points", err)
+		return catalog.OtherPointsAdvice.Err(err)
 	case errors.Is(err, store.ErrHeld), errors.Is(err, store.ErrNoStore), errors.Is(err, store.ErrBusy), errors.Is(err, store.ErrInUse),
 		errors.Is(err, vm.ErrExists), errors.Is(err, vm.ErrSpec), errors.Is(err, vm.ErrLocked):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
@@ -81,9 +80,9 @@ func targetsNamed(m *member.Member, name string) (out []*pb.BackupTarget, err er
 	case len(out) > 0:
 		return out, nil
 	case name != "":
-		return nil, rpcerr.NotFoundf("there is no backup target %q: see `clusterctl backup target list`", name)
+		return nil, rpcerr.NotFound(catalog.NoSuchBackupTarget.Err(name))
 	}
-	return nil, rpcerr.Refusedf("there is no backup target: add one with `clusterctl backup target add`")
+	return nil, rpcerr.Refused(catalog.NoBackupTarget.Err())
 }
 
 // targetNamed returns a target, or the only one if the name is empty.
@@ -97,7 +96,7 @@ func targetNamed(m *member.Member, name string) (*pb.BackupTarget, error) {
 		for _, t := range all {
 			names = append(names, t.Name)
 		}
-		return nil, rpcerr.Invalidf("there are several backup targets: %s. Name one with --target", strings.Join(names, ", "))
+		return nil, rpcerr.Invalid(catalog.BackupTargetAmbiguous.Err(message.ListOf(names, ", ")))
 	}
 	return all[0], nil
 }
@@ -115,11 +114,5 @@ func open(ctx context.Context, m *member.Member, t *pb.BackupTarget) (*store.Sto
 func record(ctx context.Context, m *member.Member, cmd *pb.Command) {
 	if _, err := m.Propose(context.WithoutCancel(ctx), cmd); err != nil {
 		m.Log.Warn("not recorded in the database", zap.Stringer("command", cmd), zap.Error(err))
-	}
-}
-
-func note(kind, subject, format string, a ...any) *pb.Command {
-	return &pb.Command{
-		Kind: &pb.Command_Note{Note: &pb.Note{Level: cluster.Info, Kind: kind, Subject: subject, Text: fmt.Sprintf(format, a...)}},
 	}
 }

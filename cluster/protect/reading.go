@@ -15,6 +15,7 @@ import (
 	"quorate/cluster/internal/claim"
 	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/protection"
 	"quorate/protection/store"
@@ -133,7 +134,7 @@ func volumeFor(m *member.Member, named string, machines ...string) (volume strin
 		several = len(s.Volumes) > 1
 	})
 	if named == "" && several {
-		return "", rpcerr.Invalidf("there are several volumes: name one with --to, from `clusterctl csv list`")
+		return "", rpcerr.Invalid(catalog.RestoreVolumeAmbiguous.Err())
 	}
 	return provisioner.VolumeFor(m, named)
 }

@@ -16,6 +16,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/notify"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/protection/schedule"
 )
@@ -35,7 +36,7 @@ func reportOf(m *member.Member) *apipb.BackupReportResponse {
 	res := &apipb.BackupReportResponse{}
 	m.DB.View(func(s *pb.State) {
 		report := cluster.ReportOnBackups(s, time.Now(), backupjob.Zone)
-		res.Summary, res.Details, res.Troubled = report.Summary, report.Details, report.Troubled
+		res.Summary, res.CodedSummary, res.Details, res.Troubled = report.Summary, report.CodedSummary, report.Details, report.Troubled
 		if r := s.BackupReporting; r != nil {
 			res.Daily, res.TimeZone = schedule.TimeOfDayText(int(r.Minute)), cmp.Or(r.Zone, "UTC")
 		}
@@ -60,7 +61,7 @@ func (h *Handlers) BackupReportSet(
 	if daily := strings.TrimSpace(r.Msg.Daily); daily == "0" || !meansNever(daily) {
 		minute, err := schedule.ParseTimeOfDay(daily)
 		if err != nil {
-			return nil, rpcerr.Invalidf("%w, or never", err)
+			return nil, rpcerr.Invalid(catalog.OrNever.Err(err))
 		}
 		set.Reporting = &pb.BackupReporting{Minute: uint32(minute)}
 		if r.Msg.TimeZone != "" {

@@ -3,7 +3,6 @@ package protect
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -12,11 +11,14 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/claim"
+	"quorate/cluster/internal/notes"
 	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/names"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/resources/vm"
 )
 
@@ -36,7 +38,7 @@ func (h *Handlers) BackupRestore(
 		return err
 	}
 	if req.Msg.Disk != "" && (req.Msg.Disconnected || req.Msg.Network != "" || req.Msg.Place != nil) {
-		return rpcerr.Invalidf("only the disk %s is restored: leave out --disconnected, --network and --on", req.Msg.Disk)
+		return rpcerr.Invalid(catalog.DiskRestoreWithVMOptions.Err(req.Msg.Disk))
 	}
 	restore := r.restoreVM
 	if req.Msg.Disk != "" {
@@ -76,11 +78,10 @@ func (r reading) restoreVM(ctx context.Context, req *apipb.BackupRestoreRequest)
 		return nil, err
 	}
 	if result.Leftover != nil {
-		addWarning(to, fmt.Sprintf("the disks that the replaced VM had on other volumes are still there: %v", result.Leftover))
+		addWarning(to, catalog.ReplacedDisksNotRemoved.With(message.OfError(result.Leftover)))
 	}
 	if result.NotAdded != nil {
-		addWarning(to, fmt.Sprintf("it is not highly available yet, until `clusterctl vm add %s` succeeds: %s",
-			shell.Quote(to.Name), provision.Message(result.NotAdded)))
+		addWarning(to, catalog.NotHighlyAvailableYet.With(provision.Message(result.NotAdded), to.Name))
 	}
 	if req.Start == nil {
 		return to, nil
@@ -97,15 +98,16 @@ func (r reading) requestFor(ctx context.Context, req *apipb.BackupRestoreRequest
 		}
 	}
 	if err := vm.CheckName(name); err != nil {
-		return provision.Request{}, rpcerr.Invalidf("%w", err)
+		return provision.Request{}, rpcerr.Invalid(err)
 	}
 	r.m.DB.View(func(s *pb.State) { name = names.Among(slices.Collect(maps.Keys(s.Groups)), 0, name) })
 	name = r.m.MachineNamed(ctx, name)
 	present, _ := r.m.Find(name, "") // a volume that this node cannot search does not keep it from restoring to another
 	volume, err := volumeFor(r.m, cmp.Or(req.Volume, present), name, r.Machine)
+	detail := catalog.FromRestorePoint.With(r.ID)
 	return provision.Request{
-		Task: &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: name, Detail: "from the restore point " + r.ID},
-		Name: name, Volume: volume, IfTaken: "restore beside it with --as NAME, or delete its current disks with --replace",
+		Task: &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: name, Detail: detail.String(), CodedDetail: messagepb.Of(detail)},
+		Name: name, Volume: volume, IfTaken: catalog.RestoreNameAdvice.With(),
 		Replace: req.Replace, AssumeOff: assumesStop(req), HighlyAvailable: true, Start: req.Start != nil,
 	}, err
 }
@@ -152,7 +154,6 @@ func (s *restoration) Build(ctx context.Context, _ provision.Target, commit func
 		return withRPCCode(err)
 	}
 	s.to.Trash = r.m.KeptInTrash(s.to.Volume, s.to.Trash)
-	record(ctx, r.m, note("backup-restored", s.to.Name, "%s was restored on %s from the restore point %s of %s in %s",
-		s.to.Name, s.to.Volume, r.ID, r.Machine, r.target.Name))
+	record(ctx, r.m, notes.Command(s.to.Name, catalog.BackupRestored.With(s.to.Name, s.to.Volume, r.ID, r.Machine, r.target.Name)))
 	return nil
 }

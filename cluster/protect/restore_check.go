@@ -2,16 +2,15 @@ package protect
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/internal/quota"
+	"quorate/internal/catalog"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/resources/vm"
 )
 
@@ -30,14 +29,13 @@ func (r reading) describeRestore(ctx context.Context, p vm.FromPoint, to *apipb.
 		}
 	}
 	plan = provision.Plan{
-		Origin: fmt.Sprintf("the restore point %s of %s", r.ID, r.Machine), Identity: &settings, MayShare: true,
-		IfShared: "restore with --as NAME and without --keep-identity, or change that VM first",
-		IfFull:   "free some space, or restore to another volume with --to",
+		Origin: catalog.RestorePointOfVM.With(r.ID, r.Machine), Identity: &settings, MayShare: true,
+		IfShared: catalog.RestoreIdentityAdvice.With(),
+		IfFull:   catalog.RestoreSpaceAdvice.With(),
 	}
 	restored := vm.Place{Settings: settings, Folder: p.Folder}
 	if to.Replaces {
-		plan.IfFull = fmt.Sprintf("the current disks stay until the restore is complete. Free some space, restore to another volume with "+
-			"--as and --to, or delete the VM first with `clusterctl vm delete %s`", shell.Quote(to.Name))
+		plan.IfFull = catalog.ReplaceSpaceAdvice.With(to.Name)
 		if err := r.describeReplacement(restored, to); err != nil {
 			return plan, err
 		}
@@ -54,7 +52,7 @@ func (r reading) describeRestore(ctx context.Context, p vm.FromPoint, to *apipb.
 
 func (r reading) describeReplacement(restored vm.Place, to *apipb.BackupUpdate) error {
 	if err := r.m.PrepareTrash(to.Volume); err != nil {
-		return rpcerr.Refusedf("%w", err)
+		return rpcerr.Refused(err)
 	}
 	to.TrashKeepMs = r.m.TrashKeep().Milliseconds()
 	present, _ := vm.Load(restored.Folder) // its directory may be lost

@@ -12,11 +12,13 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/notes"
 	"quorate/cluster/internal/quota"
 	"quorate/cluster/member"
 	"quorate/cluster/names"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/protection/store"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
@@ -25,7 +27,7 @@ import (
 // restoreDisk gives an existing VM, which is off, one disk of the restore point.
 func (r reading) restoreDisk(ctx context.Context, req *apipb.BackupRestoreRequest) (to *apipb.BackupUpdate, err error) {
 	if req.Start != nil || req.Volume != "" || req.KeepIdentity {
-		return nil, rpcerr.Invalidf("a single disk is restored to a VM that exists: leave out --start, --to and --keep-identity")
+		return nil, rpcerr.Invalid(catalog.DiskRestoreOptions.Err())
 	}
 	disks, err := r.guestDisks(ctx, req.Disk)
 	if err != nil {
@@ -36,7 +38,8 @@ func (r reading) restoreDisk(ctx context.Context, req *apipb.BackupRestoreReques
 	if to, err = r.planDisk(ctx, name, disks[0], req); err != nil || req.Check {
 		return to, err
 	}
-	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: name, Detail: "from the restore point " + r.ID}
+	detail := catalog.FromRestorePoint.With(r.ID)
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: name, Detail: detail.String(), CodedDetail: messagepb.Of(detail)}
 	err = r.m.Claims.Run(ctx, task, func(ctx context.Context) (err error) {
 		if to, err = r.planDisk(ctx, name, disks[0], req); err != nil {
 			return err
@@ -60,10 +63,9 @@ func (r reading) planDisk(ctx context.Context, name string, d vm.Disk, req *apip
 	s := r.m.DB.Clone()
 	g := s.Groups[name]
 	if g.GetType() != cluster.TypeVM {
-		return nil, rpcerr.NotFoundf("there is no highly available VM %q: name the VM that gets the disk with --as, or leave --disk out", name)
+		return nil, rpcerr.NotFound(catalog.DiskRestoreTargetMissing.Err(name))
 	} else if r.namesake && name == r.Machine {
-		return nil, rpcerr.Refusedf("the restore point %s is of another VM that had the name %s: restore it with --as NAME, and without --disk",
-			r.ID, name)
+		return nil, rpcerr.Refused(catalog.DiskOfNamesake.Err(r.ID, name))
 	}
 	var err error
 	if assumesStop(req) { // s is a copy
@@ -77,12 +79,11 @@ func (r reading) planDisk(ctx context.Context, name string, d vm.Disk, req *apip
 	place := member.PlaceOf(r.m.Folder(to.Volume, name))
 	present, has := changes.Counterpart(place.Settings, d)
 	if to.Replaces = has && req.Replace; has && !req.Replace && name == r.Machine {
-		return nil, rpcerr.Refusedf("%s has a disk %s: overwrite it with --replace, or take single files with `clusterctl backup attach %s`",
-			name, present.Path, shell.Quote(name))
+		return nil, rpcerr.Refused(catalog.DiskExists.Err(name, present.Path))
 	} else if to.Replaces {
 		to.Disk = present.Path
 		if path, user := r.m.UsedByOthers(name, place.Folder); path != "" {
-			return nil, rpcerr.Refusedf("%s uses %s, a file of %s: give it a file of its own first", user, path, name)
+			return nil, rpcerr.Refused(catalog.DiskUsedByOtherVM.Err(user, path, name))
 		}
 	}
 	if err := r.m.ReachesDisks(place); err != nil {
@@ -98,8 +99,7 @@ func (r reading) planDisk(ctx context.Context, name string, d vm.Disk, req *apip
 	}
 	free, err := r.m.Bin(on).AvailableFor(need)
 	if err == nil && free < need {
-		err = rpcerr.Refusedf("%s has %d MiB of data in the restore point, and %s has %d MiB free, so nothing was changed: free some space",
-			d.Path, (need+1<<20-1)>>20, on, free>>20)
+		err = rpcerr.Refused(catalog.DiskRestoreNeedsSpace.Err(d.Path, (need+1<<20-1)>>20, on, free>>20))
 	}
 	return to, err
 }
@@ -126,7 +126,6 @@ func (r reading) writeDisk(ctx context.Context, d vm.Disk, to *apipb.BackupUpdat
 		return withRPCCode(err)
 	}
 	to.Trash = trashed()
-	record(ctx, r.m, note("backup-restored", to.Name, "the disk %s of %s was restored from the restore point %s of %s in %s",
-		to.Disk, to.Name, r.ID, r.Machine, r.target.Name))
+	record(ctx, r.m, notes.Command(to.Name, catalog.BackupRestoredDisk.With(to.Disk, to.Name, r.ID, r.Machine, r.target.Name)))
 	return nil
 }

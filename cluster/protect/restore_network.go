@@ -4,6 +4,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
@@ -15,7 +16,7 @@ func (r reading) connectAsAsked(p vm.FromPoint, req *apipb.BackupRestoreRequest,
 	network := req.Network
 	switch {
 	case network != "" && req.Disconnected:
-		return p, rpcerr.Invalidf("--disconnected and --network %q contradict each other: choose one", network)
+		return p, rpcerr.Invalid(catalog.DisconnectedAndNetwork.Err(network))
 	case network != "":
 		if network, err = r.m.NetworkFor(network); err != nil {
 			return p, err

@@ -2,12 +2,12 @@ package protect
 
 import (
 	"context"
-	"fmt"
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/fill"
 	"quorate/cluster/internal/provisioner"
+	"quorate/internal/catalog"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
@@ -23,8 +23,7 @@ func (r reading) checkStart(req *apipb.BackupRestoreRequest, to provision.Target
 	case req.Start == nil:
 		return nil
 	case to.Replaces && r.m.TrashKeep() == 0:
-		return rpcerr.Refusedf("the trash is off, so the disks of %s would be deleted before the restore point is known to be intact: "+
-			"leave --start out, or restore under another name with --as", to.Name)
+		return rpcerr.Refused(catalog.EarlyReplaceNeedsTrash.Err(to.Name))
 	}
 	return fill.Check(r.m.DB, req.Start.Bandwidth)
 }
@@ -47,11 +46,10 @@ func (r reading) followCopy(
 	ctx context.Context, node *provisioner.Node, result provision.Result, how *apipb.EarlyStart, to *apipb.BackupUpdate,
 ) error {
 	if result.NotAdded != nil {
-		return fmt.Errorf("%s was not started, and its disks are not copied: %s", to.Name, to.Warning)
+		return catalog.NotStartedNotCopied.Err(to.Name, to.CodedWarning.Text(to.Warning))
 	}
 	if result.NotStarted != nil {
-		return fmt.Errorf("%s was restored, and its disks are being copied, but it has not started: %s",
-			to.Name, provision.Message(result.NotStarted))
+		return catalog.RestoredButNotStarted.Err(to.Name, provision.Message(result.NotStarted))
 	}
 	to.Overcommit = node.Overcommit
 	to.Started = node.Started()

@@ -16,6 +16,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/protection/schedule"
 )
@@ -73,7 +74,7 @@ func scheduleOf(s *pb.State, r *apipb.BackupScheduleSetRequest) (*pb.BackupSched
 	name := cmp.Or(r.Name, defaultSchedule)
 	b := proto.CloneOf(s.BackupSchedules[name])
 	if b == nil && r.Every == nil {
-		return nil, rpcerr.Invalidf("there is no schedule %q yet: say how often it backs up, as in --every 1d", name)
+		return nil, rpcerr.Invalid(catalog.ScheduleNeedsInterval.Err(name))
 	} else if b == nil {
 		b = &pb.BackupSchedule{Name: name}
 		if backupjob.Zone(r.CallersTimeZone) != nil {
@@ -82,7 +83,7 @@ func scheduleOf(s *pb.State, r *apipb.BackupScheduleSetRequest) (*pb.BackupSched
 	}
 	for _, machine := range slices.Concat(r.Machines, r.Except) {
 		if s.Groups[machine].GetType() != cluster.TypeVM {
-			return nil, rpcerr.NotFoundf("%q is not a highly available VM: see `clusterctl vm list`", machine)
+			return nil, rpcerr.NotFound(catalog.NotHighlyAvailable.Err(machine))
 		}
 	}
 	var tags []string
@@ -91,11 +92,11 @@ func scheduleOf(s *pb.State, r *apipb.BackupScheduleSetRequest) (*pb.BackupSched
 	}
 	switch {
 	case len(r.Machines) > 0 && (r.All || len(r.Except) > 0):
-		return nil, rpcerr.Invalidf("name the VMs to back up, or use --all and --except, but not both")
+		return nil, rpcerr.Invalid(catalog.ScheduleVMsAndAll.Err())
 	case len(r.Tags) > 0 && r.All:
-		return nil, rpcerr.Invalidf("use either --tag or --all")
+		return nil, rpcerr.Invalid(catalog.ScheduleTagAndAll.Err())
 	case slices.Contains(tags, ""):
-		return nil, rpcerr.Invalidf("a tag is empty: name it, as in --tag shop")
+		return nil, rpcerr.Invalid(catalog.ScheduleTagEmpty.Err())
 	case cluster.CheckTags(tags...) != nil:
 		return nil, connect.NewError(connect.CodeInvalidArgument, cluster.CheckTags(tags...))
 	case len(r.Except) > 0 && !r.All && len(tags) == 0 && len(b.Tags) > 0: // exceptions from the tags that the schedule has
@@ -122,7 +123,7 @@ func readZone(typed string) (string, error) {
 	if strings.EqualFold(zone, "UTC") {
 		return "", nil
 	} else if backupjob.Zone(zone) == nil {
-		return "", rpcerr.Invalidf("%q is not a time zone: write it as in Europe/Berlin or UTC (`timedatectl list-timezones` has all)", typed)
+		return "", rpcerr.Invalid(catalog.TimeZoneInvalid.Err(typed))
 	}
 	return zone, nil
 }

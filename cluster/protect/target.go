@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -23,6 +22,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/protection/share"
 	"quorate/protection/store"
@@ -84,12 +85,12 @@ func applySettings(ctx context.Context, t *pb.BackupTarget, set *apipb.BackupTar
 	}
 	if set.AtOnce != nil {
 		if t.AtOnce = *set.AtOnce; t.AtOnce < 1 || t.AtOnce > cluster.MaxBackupsAtOnce {
-			return rpcerr.Invalidf("a node backs up 1 to %d VMs at once, not %d", cluster.MaxBackupsAtOnce, t.AtOnce)
+			return rpcerr.Invalid(catalog.BackupsAtOnceRange.Err(cluster.MaxBackupsAtOnce, t.AtOnce))
 		}
 	}
 	if set.HoldMs != nil {
 		if t.HoldMs = *set.HoldMs; t.HoldMs < 0 || t.HoldMs > maxHold.Milliseconds() {
-			return rpcerr.Invalidf("restore points can be held for up to 10 years: write the time as in 30d, or 0 for none")
+			return rpcerr.Invalid(catalog.HoldTooLong.Err())
 		}
 	}
 	if set.AppendOnly != nil {
@@ -107,7 +108,7 @@ func applySettings(ctx context.Context, t *pb.BackupTarget, set *apipb.BackupTar
 	case len(keys) == 1 && strings.EqualFold(keys[0], "none"):
 		t.Recipients = nil
 	case slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(strings.ToUpper(key), "AGE-SECRET-KEY-") }):
-		return rpcerr.Invalidf("that is a private key, which no node needs: give the public key, which begins with age1")
+		return rpcerr.Invalid(catalog.PrivateKeyGiven.Err())
 	default:
 		if err := store.CheckRecipients(keys); err != nil {
 			return connect.NewError(connect.CodeInvalidArgument, err)
@@ -126,14 +127,13 @@ func locate(ctx context.Context, m *member.Member, typed string) (string, error)
 	case !isURL:
 		return filepath.Clean(typed), checkDirectory(ctx, m, typed)
 	case scheme == "s3":
-		return "", rpcerr.Invalidf("a bucket only archives the restore points of a target: add a directory or a share, with --archive %s", typed)
+		return "", rpcerr.Invalid(catalog.BucketAsTarget.Err(typed))
 	case scheme != "nfs":
-		return "", rpcerr.Invalidf("a target is a directory or nfs://SERVER/PATH: mount other shares at the same path on every node, " +
-			"and name that path")
+		return "", rpcerr.Invalid(catalog.TargetSchemeUnsupported.Err())
 	}
 	s, err := share.Parse(typed)
 	if err != nil {
-		return "", rpcerr.Invalidf("%w", err)
+		return "", rpcerr.Invalid(err)
 	}
 	return s.String(), nil
 }
@@ -142,16 +142,16 @@ func locate(ctx context.Context, m *member.Member, typed string) (string, error)
 // shared volumes and the ISO directory to VMs, and a backup should outlive the SAN.
 func checkDirectory(ctx context.Context, m *member.Member, dir string) error {
 	if !filepath.IsAbs(dir) {
-		return rpcerr.Invalidf("%q is not an absolute path: name the directory as every node has it, as in /mnt/backup", dir)
+		return rpcerr.Invalid(catalog.TargetNotAbsolute.Err(dir))
 	}
 	_, err := agent.Awaited(ctx, func() (bool, error) {
 		realPath, err := filepath.EvalSymlinks(dir)
 		if errors.Is(err, os.ErrNotExist) {
-			return false, rpcerr.NotFoundf("there is no directory %s on %s: mount or create it on every node first", dir, m.ID.NodeName)
+			return false, rpcerr.NotFound(catalog.TargetDirectoryMissing.Err(dir, m.ID.NodeName))
 		}
 		for _, shared := range []string{m.Server.Opt.StorageDir, m.Server.Opt.MediaDir} {
 			if real, _ := filepath.EvalSymlinks(shared); shared != "" && agent.IsBelow(cmp.Or(real, shared), realPath+"/") {
-				return false, rpcerr.Refusedf("%s is in %s, whose files can be attached to VMs: choose a directory on other storage", dir, shared)
+				return false, rpcerr.Refused(catalog.TargetOnSharedStorage.Err(dir, shared))
 			}
 		}
 		return true, err
@@ -176,9 +176,11 @@ func (h *Handlers) BackupTargetAdd(
 		return nil, err
 	}
 	t.Name = cmp.Or(r.Msg.Name, filepath.Base(t.Directory))
-	m.DB.View(func(s *pb.State) { err = cluster.CheckNewLabel(s, "backup target", t.Name, maps.Keys(s.BackupTargets)) })
+	m.DB.View(func(s *pb.State) {
+		err = cluster.CodedCheckNewLabel(s, catalog.NounBackupTarget.With(), t.Name, maps.Keys(s.BackupTargets))
+	})
 	if err != nil {
-		return nil, rpcerr.Invalidf("%w: choose a name with --name", err)
+		return nil, rpcerr.Invalid(catalog.ChooseAName.Err(err))
 	}
 	if err := applySettings(ctx, t, r.Msg.Settings); err != nil {
 		return nil, err
@@ -189,7 +191,7 @@ func (h *Handlers) BackupTargetAdd(
 		id, marked, err = st.Identify(ctx)
 	}
 	if err != nil {
-		return nil, rpcerr.Refusedf("%s cannot be a backup target: %w", t.Directory, err)
+		return nil, rpcerr.Refused(catalog.DirectoryUnfitForTarget.Err(t.Directory, err))
 	}
 	m.DB.View(func(s *pb.State) {
 		if cluster.FormatOf(s) >= cluster.IdentityFormat {
@@ -198,8 +200,7 @@ func (h *Handlers) BackupTargetAdd(
 	})
 	unused := true
 	if err = reachFromOthers(ctx, m, &apipb.BackupReachRequest{Directory: t.Directory, Id: id}); err != nil {
-		err = rpcerr.Refusedf("not every node has the same %s as %s: make it available there, and repeat the command (%w)",
-			t.Directory, m.ID.NodeName, err)
+		err = rpcerr.Refused(catalog.TargetNotShared.Err(t.Directory, m.ID.NodeName, err))
 	} else {
 		_, err = m.Propose(ctx, cmd)
 		unused = replica.IsRefused(err)
@@ -233,10 +234,10 @@ func reachFromOthers(ctx context.Context, m *member.Member, r *apipb.BackupReach
 				_, err = node.BackupReach(ctx, connect.NewRequest(r))
 			}
 			if said := new(connect.Error); errors.As(err, &said) {
-				err = errors.New(said.Message())
+				err = rpcerr.TextOf(said).Err()
 			}
 			if err != nil {
-				faults[i] = fmt.Errorf("%s: %w", name, err)
+				faults[i] = catalog.WithCause.Err(name, err)
 			}
 		})
 	}
@@ -273,9 +274,7 @@ func (h *Handlers) BackupTargetSet(
 	}
 	if set := r.Msg.Settings; set != nil && access.CallerOf(ctx).Role != access.Root &&
 		(len(set.EncryptTo) > 0 || set.HoldMs != nil || set.AppendOnly != nil || set.Archive != nil) {
-		return nil, connect.NewError(connect.CodePermissionDenied, errors.New(
-			"only root on a node can change the keys of a target, its archive and the protection of its restore points: "+
-				"run `clusterctl backup target set` there. From here, you can set --bandwidth, --at-once and --compress"))
+		return nil, connect.NewError(connect.CodePermissionDenied, catalog.TargetChangeNeedsRoot.Err())
 	}
 	t, err := targetNamed(m, r.Msg.Name)
 	if err != nil {
@@ -312,8 +311,7 @@ func (h *Handlers) BackupTargetRemove(
 	}
 	if err := errors.Join(targetsOf(m).Release(t),
 		reachFromOthers(ctx, m, &apipb.BackupReachRequest{Directory: t.Directory, Release: true})); err != nil {
-		m.Moves.TellEvent(cluster.Warning, "job-failed", r.Msg.Name,
-			fmt.Sprintf("the share of the removed backup target %s may stay mounted until the node restarts: %v", r.Msg.Name, err))
+		m.Note(r.Msg.Name, catalog.JobFailedShareMounted.With(r.Msg.Name, message.OfError(err)))
 	}
 	return connect.NewResponse(&apipb.BackupTargetRemoveResponse{}), nil
 }

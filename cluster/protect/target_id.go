@@ -2,13 +2,14 @@ package protect
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/protection/store"
 )
 
@@ -28,8 +29,7 @@ func unmark(ctx context.Context, m *member.Member, st *store.Store, t *pb.Backup
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), spaceTimeout)
 	defer cancel()
 	if err := st.Unmark(ctx); err != nil {
-		m.Moves.TellEvent(cluster.Warning, "job-failed", m.ID.NodeName,
-			fmt.Sprintf("%s on %s was not added, but is still marked as a backup target: %v", t.Directory, m.ID.NodeName, err))
+		m.Note(m.ID.NodeName, catalog.JobFailedTargetMarked.With(t.Directory, m.ID.NodeName, message.OfError(err)))
 	}
 }
 
@@ -54,9 +54,7 @@ func IdentifyTargets(ctx context.Context, m *member.Member, leads func() bool) {
 			tried[t.Name] = time.Now()
 			if err := identify(ctx, m, t); err != nil && ctx.Err() == nil && !reported[t.Name] {
 				reported[t.Name] = true
-				m.Moves.TellEvent(cluster.Error, "job-failed", t.Name,
-					fmt.Sprintf("not every node has the same %s, so backups to %s may go to a node's own disk: mount its share (%v)",
-						t.Directory, t.Name, err))
+				m.Note(t.Name, catalog.JobFailedTargetNotShared.With(t.Directory, t.Name, message.OfError(err)))
 			}
 		}
 	}
@@ -83,7 +81,7 @@ func identify(ctx context.Context, m *member.Member, t *pb.BackupTarget) error {
 		t.Id, _, err = st.Identify(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", m.ID.NodeName, err)
+		return catalog.NodeNameWithCause.Err(m.ID.NodeName, err)
 	} else if t.Id == "" { // it is read-only or full
 		return nil
 	}

@@ -5,17 +5,18 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"time"
 
 	"connectrpc.com/connect"
 	"github.com/prometheus/procfs"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/qga"
 	"quorate/internal/rpcerr"
 	"quorate/protection/store"
@@ -42,7 +43,7 @@ func (h *Handlers) BackupVerify(
 	ctx context.Context, req *connect.Request[apipb.BackupVerifyRequest], out *connect.ServerStream[apipb.BackupUpdate],
 ) error {
 	if ms := req.Msg.BootMs; ms < 0 || ms > longestBoot.Milliseconds() {
-		return rpcerr.Invalidf("the boot timeout can be at most %v", longestBoot)
+		return rpcerr.Invalid(catalog.BootTimeoutTooLong.Err(longestBoot))
 	}
 	r, err := h.read(ctx, req.Msg.Point, req.Msg.Key, out)
 	if err != nil {
@@ -57,10 +58,14 @@ func (h *Handlers) BackupVerify(
 
 // verify runs a verification as a task.
 func (r reading) verify(ctx context.Context, req *apipb.BackupVerifyRequest) error {
-	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_VERIFY, Machine: r.Machine, Detail: "from the restore point " + r.ID}
+	detail := catalog.FromRestorePoint.With(r.ID)
+	task := &pb.TaskBegin{
+		Operation: pb.Operation_OPERATION_VERIFY, Machine: r.Machine, Detail: detail.String(),
+		CodedDetail: messagepb.Of(detail),
+	}
 	if r.namesake { // the task does not concern the VM that has the name now, nor its users
 		task.Machine = ""
-		task.Detail = r.Machine + "@" + r.ID
+		task.Detail, task.CodedDetail = r.Machine+"@"+r.ID, nil
 	}
 	return r.m.Claims.RunAside(ctx, task, func(ctx context.Context) error { return r.readAndBoot(ctx, req) })
 }
@@ -108,10 +113,10 @@ func testBoot(ctx context.Context, r reading, req *apipb.BackupVerifyRequest) er
 		}
 		mc, err := host.Start(ctx, r.m.Furnished(ctx, s), folder)
 		if err != nil {
-			return fmt.Errorf("the restore point %s of %s does not start: %w", r.ID, r.Machine, err)
+			return catalog.PointDoesNotStart.Err(r.ID, r.Machine, err)
 		}
 		if err = awaitBoot(ctx, mc, req); err != nil {
-			err = fmt.Errorf("the restore point %s of %s has not booted: %w", r.ID, r.Machine, err)
+			err = catalog.PointHasNotBooted.Err(r.ID, r.Machine, err)
 		}
 		return errors.Join(err, killTestVM(ctx, mc))
 	})
@@ -128,8 +133,7 @@ func hasMemory(s vm.Settings) error {
 		return err
 	}
 	if free := int64(*info.MemAvailable >> 10); free < s.MemoryMiB {
-		return rpcerr.Refusedf("the VM needs %d MiB of memory, and this node has %d MiB available: run the command on another node",
-			s.MemoryMiB, free)
+		return rpcerr.Refused(catalog.BootTestNeedsMemory.Err(s.MemoryMiB, free))
 	}
 	return nil
 }
@@ -143,7 +147,7 @@ func awaitBoot(ctx context.Context, mc *vm.Machine, req *apipb.BackupVerifyReque
 	}
 	for late := time.After(limit); !booted(); {
 		if mc.Gone() {
-			return errors.New("its process has ended")
+			return catalog.ItsProcessHasEnded.Err()
 		}
 		select {
 		case <-ctx.Done():
@@ -151,10 +155,9 @@ func awaitBoot(ctx context.Context, mc *vm.Machine, req *apipb.BackupVerifyReque
 		case <-time.After(bootPollInterval):
 		case <-late:
 			if req.ConsoleText != "" {
-				return fmt.Errorf("its serial console has not shown %q within %v", req.ConsoleText, limit)
+				return catalog.ConsoleTextNotSeen.Err(req.ConsoleText, limit)
 			}
-			return fmt.Errorf("no guest agent has answered within %v: for a guest without one, name a text of its serial console with --expect",
-				limit)
+			return catalog.BootAgentSilent.Err(limit)
 		}
 	}
 	return nil
@@ -219,7 +222,6 @@ func EndTrials(ctx context.Context, m *member.Member) {
 		err = endTrials(ctx, host)
 	}
 	if err != nil {
-		m.Moves.TellEvent(cluster.Warning, "job-failed", m.ID.NodeName,
-			fmt.Sprintf("%s cannot stop the VM of an interrupted `backup verify --boot`: %v", m.ID.NodeName, err))
+		m.Note(m.ID.NodeName, catalog.JobFailedBootTest.With(m.ID.NodeName, message.OfError(err)))
 	}
 }

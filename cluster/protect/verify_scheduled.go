@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +19,9 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 	"quorate/protection/schedule"
 	"quorate/protection/store"
@@ -90,9 +94,11 @@ func check(ctx context.Context, m *member.Member, v cluster.Verification) *pb.Ba
 		err = coded.Unwrap()
 	}
 	if errors.Is(err, store.ErrDamaged) {
-		result.Booted, result.Fault = false, store.ErrDamaged.Error() // its own event has the details
+		fault := message.OfError(store.ErrDamaged)
+		result.Booted, result.Fault, result.CodedFault = false, fault.String(), messagepb.Of(fault) // its own event has the details
 	} else if err != nil {
-		result.Booted, result.Fault = false, err.Error()
+		fault := message.OfError(err)
+		result.Booted, result.Fault, result.CodedFault = false, fault.String(), messagepb.Of(fault)
 	}
 	return result
 }
@@ -107,14 +113,14 @@ func readVerification(b *pb.BackupSchedule, r *apipb.BackupScheduleSetRequest) e
 	} else if r.VerifyEvery != nil {
 		every, err := schedule.ParseEvery(*r.VerifyEvery)
 		if err != nil {
-			return rpcerr.Invalidf("--verify-every: %w", err)
+			return rpcerr.Invalid(catalog.VerifyIntervalInvalid.Err(err))
 		}
 		b.Verification = cmp.Or(b.Verification, &pb.BackupVerification{})
 		b.Verification.EveryMs = every.Milliseconds()
 	}
 	v := b.Verification
 	if v == nil && (r.GetVerifyBoot() || r.GetVerifyExpect() != "") {
-		return rpcerr.Invalidf("the schedule %s verifies nothing: say how often it does, as in --verify-every 7d", b.Name)
+		return rpcerr.Invalid(catalog.ScheduleVerifiesNothing.Err(b.Name))
 	} else if v == nil {
 		return nil
 	}
@@ -128,9 +134,9 @@ func readVerification(b *pb.BackupSchedule, r *apipb.BackupScheduleSetRequest) e
 	}
 	switch {
 	case v.ConsoleText != "" && !v.Boot:
-		return rpcerr.Invalidf("--verify-expect is the text of a boot: add --verify-boot")
+		return rpcerr.Invalid(catalog.VerifyExpectNeedsBoot.Err())
 	case len(v.ConsoleText) > maxExpect || strings.ContainsFunc(v.ConsoleText, unicode.IsControl):
-		return rpcerr.Invalidf("--verify-expect %.40q: give a part of one line, with at most %d bytes", v.ConsoleText, maxExpect)
+		return rpcerr.Invalid(catalog.VerifyExpectInvalid.Err(fmt.Sprintf("%.40q", v.ConsoleText), maxExpect))
 	}
 	return nil
 }

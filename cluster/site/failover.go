@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
 	"os"
 	"time"
 
@@ -11,9 +10,11 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/protection"
 	"quorate/resources/vm"
 )
@@ -52,7 +53,7 @@ func (h *Sites) ReplicaFailover(
 ) error {
 	name := r.Msg.Machine
 	if r.Msg.Point != "" && !r.Msg.Force {
-		return invalid(errors.New("a failover to an earlier restore point loses what was written since: use --force with --point"))
+		return invalid(catalog.EarlierPointNeedsForce.Err())
 	}
 	k, err := h.making(ctx, name, out)
 	if err != nil {
@@ -76,7 +77,7 @@ func (h *Sites) ReplicaFailover(
 	done := &apipb.ReplicaUpdate{Machine: name}
 	if cluster.Sends(k.replica) && !k.replica.Conflict {
 		if k.m.Known(name) {
-			return rpcerr.Refusedf("%s already belongs to this cluster: to fail it over to %s, run the command there", name, k.peer.Name)
+			return rpcerr.Refused(catalog.FailoverFromWrongSite.Err(name, k.peer.Name))
 		}
 		return f.activate(ctx, done) // resume an interrupted failover
 	}
@@ -115,18 +116,16 @@ func (f *failover) activate(ctx context.Context, done *apipb.ReplicaUpdate) erro
 
 // refusal returns the reason why the failover needs --force, or nil.
 func (f *failover) refusal(theirs *pb.ReplicaStanding, silent error) error {
-	force := "`clusterctl replica failover " + shell.Quote(f.name) + " --force`"
+	force := catalog.ForcedFailoverCommand.With(f.name)
 	switch {
 	case f.req.Force:
 		return nil
 	case silent != nil:
-		return rpcerr.Refusedf("%s. If that site is lost, make sure that %s does not run there, and run %s: what was not replicated is lost",
-			errorMessage(silent), f.name, force)
+		return rpcerr.Refused(catalog.PeerSiteMaybeLost.Err(errorMessage(silent), f.name, force))
 	case f.replica.Conflict:
-		return rpcerr.Refusedf("%s was failed over in both clusters: to keep the one here, run %s", f.name, force)
+		return rpcerr.Refused(catalog.FailoverInConflict.Err(f.name, force))
 	case theirs == nil || theirs.Role == pb.ReplicaRole_REPLICA_ROLE_ENDED:
-		return rpcerr.Refusedf("%s no longer replicates %s, and may still run it: to run its last restore point here too, run %s",
-			f.peer.Name, f.name, force)
+		return rpcerr.Refused(catalog.FailoverOfEndedReplica.Err(f.peer.Name, f.name, force))
 	}
 	return nil
 }
@@ -140,18 +139,22 @@ func (f *failover) disks(ctx context.Context, theirs *pb.ReplicaStanding) (point
 		return point, f.renewLocalCopy(ctx)
 	}
 	// The VM becomes highly available only after this cluster has taken it over.
+	detail := catalog.TaskForFailover.With(f.peer.Name)
 	request := provision.Request{
-		Task: &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: f.name, Detail: "for its failover from " + f.peer.Name},
-		Name: f.name, Volume: f.volume, Replace: true, IfTaken: "rename or delete it",
+		Task: &pb.TaskBegin{
+			Operation: pb.Operation_OPERATION_RESTORE, Machine: f.name, Detail: detail.String(),
+			CodedDetail: messagepb.Of(detail),
+		},
+		Name: f.name, Volume: f.volume, Replace: true, IfTaken: catalog.RenameOrDeleteAdvice.With(),
 	}
 	node := f.node(f.name)
 	if _, err := provision.CheckName(ctx, node, request); err != nil {
-		return point, rpcerr.Refusedf("this cluster's earlier copy of the VM cannot be replaced: %s", errorMessage(err))
+		return point, rpcerr.Refused(catalog.EarlierCopyIrreplaceable.Err(errorMessage(err)))
 	}
 	source := &failoverSource{failover: f, planned: planned}
 	result, err := provision.Run(ctx, node, request, source)
 	if result.Leftover != nil {
-		f.reportStep("Warning: the disks that the earlier copy of %s had on other volumes are still there: %v", f.name, result.Leftover)
+		f.reportStep(catalog.StepEarlierDisksRemain.With(f.name, message.OfError(result.Leftover)))
 	}
 	return source.used, err
 }
@@ -162,7 +165,11 @@ func (f *failover) renewLocalCopy(ctx context.Context) error {
 	if !f.req.Force || f.replica.Conflict {
 		return nil
 	}
-	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: f.name, Detail: "for its failover from " + f.peer.Name}
+	detail := catalog.TaskForFailover.With(f.peer.Name)
+	task := &pb.TaskBegin{
+		Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: f.name, Detail: detail.String(),
+		CodedDetail: messagepb.Of(detail),
+	}
 	return f.m.Claims.Run(ctx, task, func(ctx context.Context) error {
 		if _, err := f.m.Claims.Commit(ctx); err != nil {
 			return err
@@ -181,7 +188,7 @@ func (f *failover) takeOver(ctx context.Context, take *pb.ReplicaTake) error {
 	}
 	var unscheduled string
 	if f.m.DB.View(func(s *pb.State) { unscheduled = cluster.Unscheduled(s, f.name) }); unscheduled != "" {
-		f.reportStep("Warning: no schedule backs %s up in this cluster. Add one with `clusterctl backup schedule`", f.name)
+		f.reportStep(catalog.StepNoSchedule.With(f.name))
 	}
 	for said := false; take.Forced; said = true {
 		asked := time.Now()
@@ -201,11 +208,11 @@ func (f *failover) takeOver(ctx context.Context, take *pb.ReplicaTake) error {
 			break
 		}
 		if !said {
-			f.reportStep("Waiting until %s has stopped %s, or has been silent for %v", f.peer.Name, f.name, silenceWaited)
+			f.reportStep(catalog.StepWaitingForPeer.With(f.peer.Name, f.name, silenceWaited))
 		}
 		select {
 		case <-f.m.Ctx.Done():
-			return errors.New("clusterd is stopping: run the command again")
+			return catalog.ClusterdStoppingRunAgain.Err()
 		case <-time.After(pollInterval / 6):
 		}
 	}

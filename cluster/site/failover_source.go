@@ -3,14 +3,14 @@ package site
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 
 	"quorate/cluster/sitelink"
 	"quorate/cluster/sitelink/sitepb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/protection"
 	"quorate/resources/vm"
 )
@@ -28,7 +28,7 @@ type failoverSource struct {
 // Plan implements provision.Source.
 func (s *failoverSource) Plan(ctx context.Context, _ provision.Target) (_ provision.Plan, err error) {
 	if s.planned {
-		s.reportStep("Asking %s for a new restore point", s.peer.Name)
+		s.reportStep(catalog.StepAskingForPoint.With(s.peer.Name))
 		s.used, err = s.requestPoint(ctx, &sitepb.Request{Subject: &sitepb.Request_Sync{Sync: s.name}})
 	} else {
 		s.used, err = s.point(ctx, s.req.Point)
@@ -55,7 +55,7 @@ func (s *failoverSource) Build(ctx context.Context, _ provision.Target, commit f
 func (f *failover) requestPoint(ctx context.Context, r *sitepb.Request) (protection.Point, error) {
 	a, err := sitelink.Ask(ctx, f.peer, r)
 	if err != nil {
-		return protection.Point{}, rpcerr.Refusedf("%w; run the command again when that is solved", err)
+		return protection.Point{}, rpcerr.Refused(catalog.SolveAndRepeat.Err(err))
 	}
 	return f.store.Point(ctx, f.name, a.Point.GetId())
 }
@@ -68,12 +68,11 @@ func (f *failover) machineOf(ctx context.Context, point protection.Point) (vm.Fr
 	p.KeepGeneration = !f.req.Force // only a forced failover loses writes
 	p.Replace, p.Check = true, func(s vm.Settings) error {
 		if old, err := vm.Load(f.folder); err == nil && old.UUID != s.UUID {
-			return rpcerr.Refusedf("%s contains another VM of that name: rename it with `clusterctl vm set %s --name NEW`, or delete it",
-				f.folder, shell.Quote(f.name))
+			return rpcerr.Refused(catalog.DirectoryHasNamesake.Err(f.folder, f.name))
 		}
 		for _, card := range s.Networks {
 			if _, err := f.m.NetworkFor(card.Name); err != nil {
-				return rpcerr.Refusedf("%s needs the network %s: %s", f.name, card.Name, errorMessage(err))
+				return rpcerr.Refused(catalog.ReplicaNeedsNetwork.Err(f.name, card.Name, errorMessage(err)))
 			}
 		}
 		return nil
@@ -86,17 +85,17 @@ func (f *failover) machineOf(ctx context.Context, point protection.Point) (vm.Fr
 func (f *failover) discardOldCopy(folder string) (movedTo string, err error) {
 	var id string
 	if movedTo, err = f.m.ReplaceVia(f.volume, f.name, &id)(folder); err != nil && movedTo == "" {
-		f.reportStep("Warning: the earlier copy of %s is deleted, because the trash of %s cannot take it: %v", f.name, f.volume, err)
+		f.reportStep(catalog.StepEarlierCopyDeleted.With(f.name, f.volume, message.OfError(err)))
 		return "", nil
 	}
 	if err == nil && id != "" {
-		f.reportStep("Moving the earlier copy of %s to the trash (%s)", f.name, id)
+		f.reportStep(catalog.StepTrashingEarlierCopy.With(f.name, id))
 	}
 	return movedTo, err
 }
 
 // errChanged means that a VM's settings or disks have changed since the copy began.
-var errChanged = errors.New("the VM was changed")
+var errChanged = catalog.VMWasChanged.Err()
 
 // copyWithHandOver copies a restore point while the VM still runs at the peer, and only then stops the VM there, so
 // that the downtime covers only the remaining changes.
@@ -111,7 +110,7 @@ func (f *failover) copyWithHandOver(ctx context.Context, p vm.FromPoint, first p
 		if err := commit(); err != nil {
 			return err
 		}
-		f.reportStep("Shutting %s down in %s, and copying what it has changed", f.name, f.peer.Name)
+		f.reportStep(catalog.StepShuttingDown.With(f.name, f.peer.Name))
 		if last, err = f.requestPoint(ctx, &sitepb.Request{Subject: &sitepb.Request_HandOver{HandOver: f.name}}); err != nil {
 			return err
 		}
@@ -129,7 +128,7 @@ func (f *failover) copyWithHandOver(ctx context.Context, p vm.FromPoint, first p
 		}
 	}
 	if err != nil && last.ID != "" {
-		err = fmt.Errorf("%s is off in %s, and could not be created here: %w; run the command again, here or there", f.name, f.peer.Name, err)
+		err = catalog.OffThereNotCreatedHere.Err(f.name, f.peer.Name, err)
 	}
 	return last, err
 }

@@ -3,6 +3,8 @@ package site
 import (
 	"path/filepath"
 
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources/vm"
 )
 
@@ -20,7 +22,7 @@ func (k *vmBuilder) withPermittedFiles(p vm.FromPoint) (vm.FromPoint, error) {
 			continue
 		}
 		if err := k.m.Server.CheckFileFromPeer(*path); err != nil {
-			k.reportStep("Warning: %s does not get %s: %v", original.Name, *path, err)
+			k.reportStep(catalog.StepFileMissing.With(original.Name, *path, message.OfError(err)))
 			*path = ""
 			changed = true
 		}

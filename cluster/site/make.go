@@ -3,7 +3,6 @@ package site
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -19,9 +18,11 @@ import (
 	"quorate/cluster/internal/fill"
 	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/protection"
 	"quorate/protection/store"
 	"quorate/resources/vm"
@@ -55,10 +56,10 @@ func (h *Sites) making(ctx context.Context, machine string, out *connect.ServerS
 }
 
 // reportStep reports the current step to the caller. A disconnect cancels the context.
-func (k *vmBuilder) reportStep(format string, a ...any) {
+func (k *vmBuilder) reportStep(step message.Text) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	_ = k.out.Send(&apipb.ReplicaUpdate{Step: fmt.Sprintf(format, a...)})
+	_ = k.out.Send(&apipb.ReplicaUpdate{Step: step.String(), CodedStep: messagepb.Of(step)})
 }
 
 func (k *vmBuilder) progress(p protection.Progress) {
@@ -80,10 +81,9 @@ func (k *vmBuilder) point(ctx context.Context, id string) (protection.Point, err
 	case len(points) == 0 && err != nil:
 		return protection.Point{}, err
 	case len(points) == 0:
-		return protection.Point{}, rpcerr.Refusedf("no restore point of %s has arrived from %s yet: see `clusterctl replica list`",
-			name, k.peer.Name)
+		return protection.Point{}, rpcerr.Refused(catalog.NoPointArrived.Err(name, k.peer.Name))
 	case id != "":
-		return protection.Point{}, rpcerr.NotFoundf("%s has no restore point %q: see `clusterctl replica points %s`", name, id, shell.Quote(name))
+		return protection.Point{}, rpcerr.NotFound(catalog.ReplicaLacksPoint.Err(name, id))
 	}
 	return points[len(points)-1], nil
 }
@@ -99,7 +99,7 @@ func (k *vmBuilder) fromPoint(ctx context.Context, point protection.Point, folde
 	p := vm.FromPoint{
 		Folder: folder, Files: files, Sizes: map[string]int64{},
 		Write: func(paths map[string]string) error {
-			k.reportStep("Copying the restore point %s of %s", point.ID, point.Time.UTC().Format("2006-01-02 15:04:05 MST"))
+			k.reportStep(catalog.StepCopyingPoint.With(point.ID, point.Time.UTC().Format("2006-01-02 15:04:05 MST")))
 			return k.store.Restore(ctx, which, paths)
 		},
 	}
@@ -127,8 +127,8 @@ func (k *vmBuilder) startEarly(how *apipb.EarlyStart) error {
 func (k *vmBuilder) planFor(ctx context.Context, p vm.FromPoint, point protection.Point) (provision.Plan, error) {
 	settings, _, _, err := p.Settings()
 	plan := provision.Plan{
-		Origin: "the restore point", Identity: &settings, IfFull: "free some space",
-		IfShared: "remove that VM from the cluster, or change it first",
+		Origin: catalog.TheRestorePoint.With(), Identity: &settings, IfFull: catalog.FreeSpaceAdvice.With(),
+		IfShared: catalog.RemoveOtherVMAdvice.With(),
 	}
 	if err == nil && k.early != nil {
 		plan.Bytes, err = k.store.DataSize(ctx, store.Reading{Machine: point.Machine, ID: point.ID})
@@ -144,18 +144,18 @@ func (k *vmBuilder) build(ctx context.Context, p vm.FromPoint, point protection.
 
 // node returns the provision.Node for a VM.
 func (k *vmBuilder) node(name string) *provisioner.Node {
-	return &provisioner.Node{Member: k.m, BeforeStart: func() { k.reportStep("Starting %s", name) }}
+	return &provisioner.Node{Member: k.m, BeforeStart: func() { k.reportStep(catalog.StepStarting.With(name)) }}
 }
 
 // awaitCopy streams the progress of the copy of a running VM's disks.
 func (k *vmBuilder) awaitCopy(ctx context.Context, name string) error {
-	k.reportStep("%s runs. Its disks are being copied, which continues without this command", name)
+	k.reportStep(catalog.StepRunsWhileCopied.With(name))
 	if k.early.NoWait {
 		return nil
 	}
 	return fill.Await(ctx, k.m.DB, name, func(p *pb.FillProgress) {
 		if p.Fault != "" {
-			k.reportStep("The copy waits: %s", p.Fault)
+			k.reportStep(catalog.StepCopyWaits.With(p.CodedFault.Text(p.Fault)))
 		}
 		k.progress(protection.Progress{Done: p.Done, Total: p.Total})
 	})
@@ -196,7 +196,7 @@ func (k *vmBuilder) patch(ctx context.Context, from, to protection.Point, paths 
 // withRPCCode adds an RPC code to an error from a VM's directory.
 func withRPCCode(err error) error {
 	if errors.Is(err, vm.ErrExists) || errors.Is(err, vm.ErrSpec) || errors.Is(err, vm.ErrLocked) {
-		return rpcerr.Refusedf("%w", err)
+		return rpcerr.Refused(err)
 	}
 	return err
 }
@@ -206,10 +206,9 @@ func (k *vmBuilder) finish(ctx context.Context, r provision.Request, result prov
 	name := r.Name
 	switch {
 	case result.NotAdded != nil:
-		return rpcerr.Refusedf("%s is on %s, but is not highly available: %s. Solve that, and run `clusterctl vm add %s`",
-			name, r.Volume, errorMessage(result.NotAdded), shell.Quote(name))
+		return rpcerr.Refused(catalog.OnVolumeNotAdded.Err(name, r.Volume, errorMessage(result.NotAdded)))
 	case result.NotStarted != nil:
-		return rpcerr.Refusedf("%s is in this cluster now, but has not started: %s", name, errorMessage(result.NotStarted))
+		return rpcerr.Refused(catalog.FailedOverNotStarted.Err(name, errorMessage(result.NotStarted)))
 	case result.NotHeld != nil:
 		return result.NotHeld
 	case r.Start && k.early != nil:

@@ -19,6 +19,8 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/sitelink"
 	"quorate/cluster/sitelink/sitepb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 )
 
@@ -33,11 +35,11 @@ func ownSide(m *member.Member, asked []string, volume string) (addresses []strin
 	}
 	m.DB.View(func(s *pb.State) {
 		if err = cluster.Has(s, cluster.ProtectionFormat); err != nil {
-			err = rpcerr.Refusedf("%w", err)
+			err = rpcerr.Refused(err)
 			return
 		}
 		if volume == "" && len(s.Volumes) > 1 {
-			err = invalid(errors.New("there are several volumes: name the one for replicas with --volume, from `clusterctl csv list`"))
+			err = invalid(catalog.ReplicaVolumeAmbiguous.Err())
 			return
 		}
 		if volume, err = member.VolumeFor(s, volume); len(asked) == 0 {
@@ -104,9 +106,9 @@ func (h *Sites) PeerAdd(ctx context.Context, r *connect.Request[apipb.PeerAddReq
 	defer cancel()
 	a, err := sitelink.Ask(asking, p, &sitepb.Request{Subject: &sitepb.Request_Join{Join: join}})
 	if refusal := new(sitelink.Refusal); errors.As(err, &refusal) {
-		return nil, rpcerr.Refusedf("%w", err)
+		return nil, rpcerr.Refused(err)
 	} else if err != nil {
-		return nil, rpcerr.Refusedf("%w. A line works once, within an hour. This node must reach %s", err, strings.Join(p.Addresses, " or "))
+		return nil, rpcerr.Refused(catalog.EnrolmentFailed.Err(err, message.ListOf(p.Addresses, " or ")))
 	}
 	p.Name = a.Name
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_PeerAdd{PeerAdd: &pb.PeerAdd{Peer: p}}}); err != nil {

@@ -3,7 +3,6 @@ package site
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -21,7 +20,8 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/sitelink"
 	"quorate/cluster/sitelink/sitepb"
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/protection"
 	"quorate/protection/store"
 )
@@ -68,13 +68,12 @@ func (h *Sites) receive(
 		similar.close()
 	}
 	if errors.Is(err, store.ErrOtherMachine) {
-		err = fmt.Errorf("its replica in the other cluster belongs to an earlier VM named %s: "+
-			"rename this one, or delete that replica there with `clusterctl replica disable %s --force`",
-			theirs.Machine, shell.Quote(theirs.Machine))
+		err = catalog.ReplicaOfEarlierVM.Err(theirs.Machine)
 	}
 	if err != nil {
 		release()
-		_ = report(&pb.ReplicaReceive{Fault: errorMessage(err)}) // the peer is told too
+		fault := errorMessage(err)
+		_ = report(&pb.ReplicaReceive{Fault: fault.String(), CodedFault: messagepb.Of(fault)}) // the peer is told too
 		return nil, nil, err
 	}
 	point = backupjob.Summary(stored)

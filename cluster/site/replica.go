@@ -17,8 +17,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/protection"
 )
 
@@ -79,12 +79,11 @@ func (h *Sites) ReplicaEnable(
 	if had == nil && m.Known(name) {
 		all, err := exchange(ctx, m, p.Name)
 		if err != nil {
-			return nil, rpcerr.Refusedf("%s cannot be replicated now: %s", name, errorMessage(err))
+			return nil, rpcerr.Refused(catalog.NotReplicableNow.Err(name, errorMessage(err)))
 		}
 		theirs := standingIn(all, name)
 		if theirs != nil && theirs.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY {
-			return nil, rpcerr.Refusedf("%s belongs to the cluster %s: to replicate this one instead, run `clusterctl replica disable %s` there "+
-				"and delete its VM", name, p.Name, shell.Quote(name))
+			return nil, rpcerr.Refused(catalog.ReplicaBelongsToPeer.Err(name, p.Name))
 		}
 		enable.Generation = theirs.GetGeneration()
 	}
@@ -108,19 +107,17 @@ func (h *Sites) ReplicaDisable(
 		return nil, err
 	}
 	if !cluster.Sends(had) && !had.Abandoned && !r.Msg.Force {
-		return nil, rpcerr.Refusedf("%s is sent by the cluster %s: end the replication there first, or use --force if that cluster is gone",
-			name, p.Name)
+		return nil, rpcerr.Refused(catalog.ReplicationEndsAtSender.Err(name, p.Name))
 	}
 	if m.DB.View(func(s *pb.State) { err = cluster.CheckUnused(s, &pb.FillSource{Peer: p.Name, Directory: name}) }); err != nil {
-		return nil, rpcerr.Refusedf("the restore points of the replica of %s cannot be deleted: %w", name, err)
+		return nil, rpcerr.Refused(catalog.ReplicaPointsUndeletable.Err(name, err))
 	}
 	info := replicaInfo(m, name)
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaDisable{ReplicaDisable: &pb.ReplicaDisable{Machine: name}}}); err != nil {
 		return nil, err
 	}
 	if err := h.removePoints(ctx, m, p, name); err != nil {
-		return nil, rpcerr.Refusedf("%s is no longer replicated, but its restore points were not deleted from %s: %s",
-			name, m.Folder(p.Volume, agent.ReplicasFolder), errorMessage(err))
+		return nil, rpcerr.Refused(catalog.ReplicaPointsRemain.Err(name, m.Folder(p.Volume, agent.ReplicasFolder), errorMessage(err)))
 	}
 	return info, nil
 }

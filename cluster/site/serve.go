@@ -17,6 +17,8 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/sitelink"
 	"quorate/cluster/sitelink/sitepb"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 )
 
@@ -50,7 +52,7 @@ func (h *Sites) PeerTLS(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	}
 	p := peerWithID(m, hello.ServerName)
 	if p == nil {
-		return nil, errors.New("the other cluster is not a peer, and has no open enrolment line")
+		return nil, catalog.NotAPeerNoLine.Err()
 	}
 	return sitelink.TLS(p)
 }
@@ -71,7 +73,7 @@ func (h *Sites) ServePeer(conn *tls.Conn) {
 	a, after, err := h.handlePeerRequest(m, c, state, r)
 	if err != nil {
 		m.Log.Info("the request of a peer was refused", zap.Stringer("from", conn.RemoteAddr()), zap.Error(err))
-		a = &sitepb.Answer{Refusal: errorMessage(err)}
+		a = &sitepb.Answer{Refusal: errorMessage(err).String()}
 	}
 	_ = c.Write(a) // the peer asks again
 	if after != nil {
@@ -93,7 +95,7 @@ func (h *Sites) handlePeerRequest(
 		return a, nil, err
 	}
 	if p == nil || len(p.Key) == 0 || !bytes.Equal(p.Key, key) {
-		return nil, nil, errors.New("your cluster is not its peer: enrol it with `clusterctl replica peer enroll`")
+		return nil, nil, catalog.NotItsPeer.Err()
 	}
 	a = &sitepb.Answer{}
 	switch subject := r.Subject.(type) {
@@ -112,7 +114,7 @@ func (h *Sites) handlePeerRequest(
 			a.Point, err = handOver(ctx, m, subject.HandOver)
 		}
 	default:
-		err = errors.New("its version does not know the request: upgrade it")
+		err = catalog.PeerRequestUnknown.Err()
 	}
 	return a, after, err
 }
@@ -127,7 +129,7 @@ func join(ctx context.Context, m *member.Member, id string, key []byte, j *sitep
 	m.DB.View(func(s *pb.State) {
 		// checked first, so that an unauthenticated client cannot grow the log
 		if a.Name = s.Cluster.Name; !bytes.Equal(s.Invitation.GetSecret(), secret[:]) {
-			err = errors.New("the secret in the enrolment line is wrong: copy the whole line again")
+			err = catalog.EnrolmentSecretWrong.Err()
 		}
 	})
 	if err == nil {
@@ -140,7 +142,7 @@ func join(ctx context.Context, m *member.Member, id string, key []byte, j *sitep
 // checkReplicated returns an error unless a VM is replicated with the peer.
 func checkReplicated(m *member.Member, p *pb.Peer, machine string) error {
 	if r, _, err := replicaOf(m, machine); err != nil || r.Peer != p.Name {
-		return fmt.Errorf("it does not replicate %.80q with your cluster", machine)
+		return catalog.PeerDoesNotReplicate.Err(fmt.Sprintf("%.80q", machine))
 	}
 	return nil
 }
@@ -154,11 +156,11 @@ func syncNow(ctx context.Context, m *member.Member, machine string) (point *pb.B
 	err = m.Until(ctx, transferTimeout, machine+" is replicated", func(s *pb.State) (bool, error) {
 		switch r := s.Replicas[machine]; {
 		case !cluster.Sends(r):
-			return false, rpcerr.Refusedf("%s is no longer sent by %s", machine, s.Cluster.Name)
+			return false, rpcerr.Refused(catalog.NoLongerSentBy.Err(machine, s.Cluster.Name))
 		case r.Job < res.Number:
 			return false, nil
 		case r.Fault != "":
-			return false, rpcerr.Refusedf("%s was not replicated: %s", machine, r.Fault)
+			return false, rpcerr.Refused(catalog.WasNotReplicated.Err(machine, r.CodedFault.Text(r.Fault)))
 		default:
 			point = proto.CloneOf(r.Point)
 			return true, nil
@@ -181,16 +183,17 @@ func handOver(ctx context.Context, m *member.Member, machine string) (point *pb.
 	err = m.Until(ctx, transferTimeout, "the last restore point of "+machine+" is sent", func(s *pb.State) (bool, error) {
 		switch r := s.Replicas[machine]; {
 		case r.GetRole() != pb.ReplicaRole_REPLICA_ROLE_LEAVING:
-			return false, errors.New("somebody has cancelled the failover there")
+			return false, catalog.FailoverCancelledThere.Err()
 		case r.Fault != "":
-			return false, errors.New(r.Fault)
+			return false, r.CodedFault.Text(r.Fault).Err()
 		default:
 			point = proto.CloneOf(r.Point)
 			return r.Final, nil
 		}
 	})
 	if err != nil {
-		return nil, errors.Join(err, leave(&pb.ReplicaLeave{Cancel: errorMessage(err)}))
+		cancel := errorMessage(err)
+		return nil, errors.Join(err, leave(&pb.ReplicaLeave{Cancel: cancel.String(), CodedCancel: messagepb.Of(cancel)}))
 	}
 	return point, leave(&pb.ReplicaLeave{Done: true})
 }

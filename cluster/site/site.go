@@ -21,6 +21,8 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 )
 
@@ -76,11 +78,11 @@ func (h *Sites) lockPoints(ctx context.Context, machine string) (release func(),
 func invalid(err error) error { return connect.NewError(connect.CodeInvalidArgument, err) }
 
 // errorMessage is the text of an error without the code of the API before it.
-func errorMessage(err error) string {
+func errorMessage(err error) message.Text {
 	if coded := new(connect.Error); errors.As(err, &coded) {
-		return coded.Message()
+		return rpcerr.TextOf(coded)
 	}
-	return err.Error()
+	return message.OfError(err)
 }
 
 // peerNamed returns a copy of a peer, or of the only one for an empty name.
@@ -94,12 +96,11 @@ func peerNamed(m *member.Member, name string) (p *pb.Peer, err error) {
 		switch {
 		case p != nil:
 		case len(s.Peers) == 0:
-			err = rpcerr.Refusedf("the cluster has no peer: run `clusterctl replica peer enroll` on the other cluster, " +
-				"and `clusterctl replica peer add` here")
+			err = rpcerr.Refused(catalog.NoPeer.Err())
 		case name == "":
-			err = invalid(errors.New("the cluster has several peers: name one with --to, from `clusterctl replica peer list`"))
+			err = invalid(catalog.PeerAmbiguous.Err())
 		default:
-			err = rpcerr.NotFoundf("there is no peer %q: see `clusterctl replica peer list`", name)
+			err = rpcerr.NotFound(catalog.NoSuchPeer.Err(name))
 		}
 	})
 	return p, err
@@ -112,7 +113,7 @@ func replicaOf(m *member.Member, machine string) (r *pb.Replica, p *pb.Peer, err
 		p = proto.CloneOf(s.Peers[r.GetPeer()])
 	})
 	if p == nil || r.Role == pb.ReplicaRole_REPLICA_ROLE_ENDED {
-		return nil, nil, rpcerr.NotFoundf("%q is not replicated: see `clusterctl replica list`", machine)
+		return nil, nil, rpcerr.NotFound(catalog.NotReplicated.Err(machine))
 	}
 	return r, p, nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/protection"
 	"quorate/resources/vm"
 )
@@ -32,9 +33,9 @@ func (k *vmBuilder) withCurrentTags(ctx context.Context, point protection.Point,
 	} else if local, changed := k.changedWhileStandby(ctx); changed {
 		holders = append(holders, member.Holder{Tags: local.Tags})
 	}
-	tags, warning := k.m.ConfirmedTags(filepath.Base(folder), tags, holders)
-	if warning != "" {
-		k.reportStep("Warning: %s", warning)
+	tags, warning := k.m.CodedConfirmedTags(filepath.Base(folder), tags, holders)
+	if !warning.IsZero() {
+		k.reportStep(catalog.StepWarning.With(warning))
 	}
 	if slices.Equal(tags, original.Tags) {
 		return p, nil

@@ -3,16 +3,15 @@ package site
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/names"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/provision"
-	"quorate/internal/shell"
 	"quorate/protection"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
@@ -29,12 +28,13 @@ func (h *Sites) ReplicaTest(
 	}
 	name, network := cmp.Or(names.Clean(r.Msg.NewName), r.Msg.Machine+"-test"), r.Msg.Network
 	if err := vm.CheckName(name); err != nil {
-		return invalid(fmt.Errorf("%w: choose another name with --as", err))
+		return invalid(catalog.ChooseAnotherNameAs.Err(err))
 	}
+	detail := catalog.TaskAsReplicaTest.With(r.Msg.Machine)
 	request := provision.Request{
-		Task: &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: name, Detail: "as a test of the replica of " + r.Msg.Machine},
+		Task: &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: name, Detail: detail.String(), CodedDetail: messagepb.Of(detail)},
 		Name: name, Volume: k.peer.Volume, HighlyAvailable: true, Start: true,
-		IfTaken: "delete it with `clusterctl vm delete " + shell.Quote(name) + "`, or choose another name with --as",
+		IfTaken: catalog.TrialNameAdvice.With(name),
 	}
 	if network != "" {
 		if network, err = k.m.NetworkFor(network); err != nil {
@@ -82,8 +82,7 @@ func (t *trial) Build(ctx context.Context, to provision.Target, commit func() er
 	if err := t.build(ctx, t.from, t.point, commit); err != nil {
 		return err
 	}
-	t.m.Moves.TellEvent(cluster.Info, "replica-tested", t.replica.Machine,
-		fmt.Sprintf("%s was created from the restore point %s of the replica of %s", to.Name, t.point.ID, t.replica.Machine))
+	t.m.Note(t.replica.Machine, catalog.ReplicaTested.With(to.Name, t.point.ID, t.replica.Machine))
 	return nil
 }
 

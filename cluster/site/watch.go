@@ -13,6 +13,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/sitelink"
 	"quorate/cluster/sitelink/sitepb"
+	"quorate/internal/message/messagepb"
 )
 
 const (
@@ -53,7 +54,8 @@ func Watch(ctx context.Context, m *member.Member, leads func() bool) {
 					return
 				}
 				if failed.Store(name, before.(int)+1); before.(int)+1 >= silentAfter {
-					_ = record(ctx, m, &pb.PeerHeard{Peer: name, Silent: errorMessage(err)}) // the next poll retries
+					silent := errorMessage(err)
+					_ = record(ctx, m, &pb.PeerHeard{Peer: name, Silent: silent.String(), CodedSilent: messagepb.Of(silent)}) // the next poll retries
 				}
 			})
 		}

@@ -30,6 +30,9 @@ var (
 		"the group {directory_group} of the directory {directory} now has the role {role}")
 	UserSignedOut = event("user-signed-out", info,
 		"the sessions and access files of {user} were ended, because {reason}")
+	DirectoryUnreachable = event("directory-unreachable", warning,
+		"the directory {directory} cannot confirm its users, who will be signed out in {minutes} minutes unless it recovers: {one_line}")
+	SignInFailed = event("sign-in-failed", warning, "{text}")
 )
 
 // Refusals about users, roles, quotas and certificates.
@@ -109,6 +112,200 @@ var (
 	CertificateRevoked = phrase("certificate-revoked",
 		"the certificate of {user} was revoked: get another with `{action}` as root on a node, or with `{action2}` if you have a password",
 		"user add", "login")
+	UserRemovedMeanwhile      = phrase("user-removed-meanwhile", "the user {user} was removed meanwhile")
+	OwnCredentialsNeedCurrent = phrase("own-credentials-need-current",
+		"changing your own password or second factor needs the current one: use your account page, `{action}` or `{action2}`",
+		"user password", "user second-factor")
+	RemovalOfOwnAccount = phrase("removal-of-own-account",
+		"removing {user} would remove your own second factor: ask another administrator")
+	SigningRequestInvalid = phrase("signing-request-invalid", "the signing request: {cause}")
+	RoleNeedsSecondFactor = phrase("role-needs-second-factor",
+		"your role needs a second factor: sign in to the web console while the cluster has quorum, and set one up")
+	DirectoryWithCause    = phrase("directory-with-cause", "directory {directory}: {cause}")
+	DirectoryGroupInvalid = refusalOf("group", "directory-group-invalid",
+		"{typed} cannot be a group: give its name or its ID, in at most {max_group_name} bytes")
+	DirectoryGroupAmbiguous = refusalOf("group", "directory-group-ambiguous",
+		"{count} groups named {typed:q} have a role: give the ID that `{action}` shows",
+		"directory list")
+	DirectoryGroupWithoutRole = refusalOf("group", "directory-group-without-role",
+		"no group {typed:q} has a role: see `{action}`",
+		"directory list")
+	GroupsOnlyAtSignIn = phrase("groups-only-at-sign-in",
+		"{directory} uses OpenID Connect, which reveals a user's groups only at a sign-in")
+	DirectoryWithoutServers = phrase("directory-without-servers", "the directory has neither servers nor an issuer")
+	UserWithoutPassword     = phrase("user-without-password", "{user} has no password: an administrator adds users with one")
+	UserOfProvider          = phrase("user-of-provider",
+		"{user} signs in through the provider {directory}, and has no password here")
+	CurrentPasswordWrong = refusalOf("current-password", "current-password-wrong", "the current password is wrong")
+	PasswordInDirectory  = phrase("password-in-directory", "the password of {user} is managed in the directory {directory}")
+	SecondFactorRequired = phrase("second-factor-required",
+		"your role needs a second factor: you can replace it, but not remove it")
+	SecondFactorNeedsCode = refusalOf("code", "second-factor-needs-code",
+		"changing the second factor needs a code of the current one, or a recovery code")
+	IdleTimeoutRange = refusalOf("idle-timeout", "idle-timeout-range",
+		"the idle timeout is {ms} minutes: give {minutes} minutes to {hours} hours, or 0 for none")
+	SignInPolicyUnchanged = phrase("sign-in-policy-unchanged",
+		"nothing to change: give the role that needs a second factor, or an idle timeout")
+	SessionsOfOthers = phrase("sessions-of-others",
+		"only an administrator of the cluster can see or end the sessions of other users: leave out the name")
+	NoSuchUser          = phrase("no-such-user", "there is no user {typed}: see `{action}`", "user list")
+	RevocationNeedsRoot = phrase("revocation-needs-root",
+		"only root on a node can revoke another user's access file from `{action}`: run this command there",
+		"user add")
+	NoSessionNamed = refusalOf("all", "no-session-named",
+		"nothing to end: give IDs from `{action}`, or --all",
+		"user sessions")
+	SessionIDTooShort = phrase("session-id-too-short",
+		"{typed:q} is too short for an ID: give at least its first {min_session_id} digits")
+	NoSuchSession = phrase("no-such-session",
+		"{user} has no session or access file {typed}: see `{action}`",
+		"user sessions")
+	SessionIDAmbiguous = phrase("session-id-ambiguous", "{count} IDs begin with {typed:q}: give more digits")
+	ConsoleOff         = phrase("console-off",
+		"the web console of {node} is off: set `listen` under `console` in its clusterd.yaml, or use another node")
+	OwnAddressUnknown    = phrase("own-address-unknown", "this node does not know its address yet: try again")
+	CodeNotIssued        = phrase("code-not-issued", "no node has issued this code")
+	NodeLeftCluster      = phrase("node-left-cluster", "{node} is no longer in the cluster")
+	TooManyTagsInRequest = phrase("too-many-tags-in-request",
+		"the request has roles for {count} tags: give the VMs a common tag")
+	RoleInvalid = refusalOf("role", "role-invalid", "the role {cause}")
+	TagBlank    = refusalOf("tag", "tag-blank",
+		"the tag {tag:q} is blank: name a tag, or leave it out to give the role for the whole cluster")
+	GroupLacksResource   = phrase("group-lacks-resource", "{vm} has no resource {resource:q}")
+	ResourceAddNeedsRoot = phrase("resource-add-needs-root",
+		"a resource of type {type} runs programs as root, so only root on a node can add one: run `{action}` there",
+		"resource add")
+	ResourceChangeNeedsRoot = phrase("resource-change-needs-root",
+		"a resource of type {type} runs programs as root, so only root on a node can change its settings: run `{action}` there. "+
+			"From here, you can set its dependencies, checks and restarts",
+		"resource set")
+	FenceAgentNeedsRoot = phrase("fence-agent-needs-root",
+		"the nodes run fence agents as root, so only root on a node can choose the agent and its options: run `{action}` there. "+
+			"From here, you can set when the chosen agent is used",
+		"fence set")
+	QuotaRemovedMeanwhile = phrase("quota-removed-meanwhile",
+		"the quota of the tag {tag:q} was removed meanwhile: set it again")
+	LimitNegative           = phrase("limit-negative", "a limit of {min} is negative: use 0 for no limit")
+	DirectoryUnfitForVolume = refusalOf("directory", "directory-unfit-for-volume", "{dir} cannot be a volume: {cause}")
+	DirectoryHasFiles       = refusalOf("directory", "directory-has-files",
+		"{clean} has files, which VMs could read once it is a volume: run this command as root on a node")
+	TooManyStreamsOfUser = phrase("too-many-streams-of-user",
+		"you have {per_user} {kind} open on one node, the limit for a user: end one of them")
+	CertificateExpired = phrase("certificate-expired",
+		"the certificate of {user} expired on {time}: get another with `{action}` as root on a node, or with `{action2}` if you "+
+			"have a password",
+		"user add", "login")
+	UserWithoutRole = refusalOf("role", "user-without-role",
+		"{user} would have no role: give one of reader, operator and admin")
+	RenewalTooEarly     = phrase("renewal-too-early", "the certificate of {user} can be renewed from {time} on")
+	QuotaLimitsPriority = refusalOf("priority", "quota-limits-priority",
+		"{vm} cannot have the priority {priority:word}, because the quota of the tag {tag:q} allows at most {priority2:word}: "+
+			"use `{action}`, or ask an administrator of the cluster",
+		"group set {vm:sh} --priority {priority2:word}")
+	QuotaReleaseFailed = phrase("quota-release-failed", "release reservations of quotas: {cause}")
+	QuotaExceeded      = phrase("quota-exceeded",
+		"{vm} needs {needed} more of the quota for {what} of the tag {tag:q}, which is {limit}, and {used} of that are in use: "+
+			"free some, or ask an administrator of the cluster to raise it with `{action}`",
+		"quota set {tag:sh}")
+	PasswordTooLong = refusalOf("password", "password-too-long",
+		"the password has {count} bytes: shorten it to {max_password_bytes}")
+	PasswordUntypable = refusalOf("password", "password-untypable",
+		"the password contains a control character or is not UTF-8, so it cannot be typed into a browser: choose another")
+	PasswordTooShort = refusalOf("password", "password-too-short",
+		"the password has {length} characters: use at least {min_password_length}")
+	PasswordIsName = refusalOf("password", "password-is-name",
+		"the password is the name of the user: choose another")
+	PasswordCommon = refusalOf("password", "password-common",
+		"the password is one of the most common ones: choose another, for example several unrelated words")
+	PasswordGuessable = refusalOf("password", "password-guessable",
+		"the password is easy to guess from the name of the user, the cluster, a role or this product: choose another")
+	AccountDisabled = phrase("account-disabled", "{cause}: the account is disabled or has expired")
+	PasswordNotSent = phrase("password-not-sent",
+		"{cause}: the password was not sent, because too many sign-ins have failed")
+	DirectoryNameInvalid = phrase("directory-name-invalid",
+		"the name {account} is empty, is too long or has invisible characters: change it in the directory")
+	ProviderSignInFailed = phrase("provider-sign-in-failed", "the sign-in with the provider has failed")
+	NoSuchProvider       = phrase("no-such-provider", "{cause}: there is no provider {name}")
+	ProviderUnreachable  = phrase("provider-unreachable",
+		"{cause}: {directory} cannot be reached; local users can still sign in")
+	SecondFactorKeyInvalid    = phrase("second-factor-key-invalid", "the key must be 20 random bytes in base32")
+	SessionEnded              = phrase("session-ended", "the session was ended")
+	SessionIdle               = phrase("session-idle", "the session was not used for too long")
+	QuorumIsBack              = phrase("quorum-is-back", "the quorum is back: sign in again, and set up a second factor")
+	DirectorySettingsTooLarge = phrase("directory-settings-too-large",
+		"the settings have {bytes} bytes, and at most {max_settings} are allowed: give only the directory's own CA certificate")
+	DirectoryKindUnclear = refusalOf("server", "directory-kind-unclear",
+		"a directory has either --server and --bind-user for LDAP, or --issuer and --client-id for OpenID Connect")
+	CAFileEmpty = refusalOf("ca-file", "ca-file-empty",
+		"the CA file contains no certificate: export the CA's certificate in PEM or DER")
+	DirectoryServerCount = refusalOf("server", "directory-server-count",
+		"the directory has {count} servers: name 1 to {max_servers} with --server")
+	BindUserMissing = refusalOf("bind-user", "bind-user-missing",
+		"name an account that may read the directory with --bind-user, and its password with --secret-file")
+	AttributeInvalid = refusalOf("user-attribute", "attribute-invalid",
+		"{user_attribute:q} is not the name of an attribute, such as uid or mail")
+	IssuerFixed = refusalOf("issuer", "issuer-fixed",
+		"the issuer of {directory} cannot be changed: add another directory for {issuer}")
+	ClientIDMissing = refusalOf("client-id", "client-id-missing",
+		"give the ID that the cluster has at the provider with --client-id")
+	WrongNameOrPassword          = phrase("wrong-name-or-password", "the name or the password is wrong, or the user is disabled")
+	WrongPasswordOrDirectoryDown = phrase("wrong-password-or-directory-down",
+		"the name or the password is wrong, or the directory cannot be reached: local users can still sign in, and users of "+
+			"another directory with its name in front of theirs")
+	CodeWrongOrUsed = refusalOf("code", "code-wrong-or-used",
+		"the code is wrong or was already used: enter the next one, or a recovery code")
+	TooManyFailedSignIns = phrase("too-many-failed-sign-ins",
+		"too many sign-ins have failed: wait 15 minutes, or use a computer from which you have signed in before")
+	TooManySignIns      = phrase("too-many-sign-ins", "too many sign-ins are in progress: try again")
+	AccountWithoutRole  = phrase("account-without-role", "your account has no role in this cluster: ask an administrator")
+	SignInWithoutQuorum = phrase("sign-in-without-quorum",
+		"this node has no quorum, so only local users can sign in, and not with a recovery code")
+	SecondFactorLocked = phrase("second-factor-locked",
+		"your second factor is locked after too many wrong codes: enter a recovery code, or have an administrator or root on a "+
+			"node run `{action}`",
+		"user set NAME --unlock")
+	CodeWrong = refusalOf("code", "code-wrong",
+		"the code is wrong: enter the current one, and check the clock of the phone")
+	PasswordExpired = phrase("password-expired",
+		"your password has expired or must be changed: change it in the directory first")
+	SignInRestricted = phrase("sign-in-restricted",
+		"the directory does not let you sign in at this time or from here: ask its administrator")
+	ServerInNoCluster        = phrase("server-in-no-cluster", "this server is in no cluster")
+	NodeLacksCAKey           = phrase("node-lacks-ca-key", "node {node} does not have the CA key")
+	CertificatesOfOtherNode  = phrase("certificates-of-other-node", "node {node} must request its own certificates")
+	SigningRequestForeignKey = phrase("signing-request-foreign-key", "the signing request does not use the key of node {node}")
+	NoSigningNode            = phrase("no-signing-node",
+		"no node that has the CA key responds: start one of them (`{action}` names them), or evict them and create a new CA with "+
+			"`{action2}`: {cause}",
+		"trust show", "trust rotate")
+	LastSigningNode = phrase("last-signing-node",
+		"only node {node} has the key that signs certificates, and no other node can get it: `{action}` has the reason. To "+
+			"remove the node anyway, stop clusterd there first, and run `{action2}` afterwards",
+		"trust show", "trust rotate")
+	NodeLacksGossipKey    = phrase("node-lacks-gossip-key", "node {node} does not have the gossip key of generation {gossip}")
+	CAKeyOnlyForSigners   = phrase("ca-key-only-for-signers", "only the nodes that sign certificates get the CA key")
+	NodeLacksAuthorityKey = phrase("node-lacks-authority-key", "node {node} does not have the key of CA {authority}")
+	MountPointNeedsRoot   = refusalOf("mount", "mount-point-needs-root",
+		"{mount} may be a directory of the server, and a request over the network can mount disks only below {mount_places}: run "+
+			"this command as root on a node")
+	SharePathNeedsRoot = refusalOf("path", "share-path-needs-root",
+		"{path} is not on a disk of the group, and a request over the network cannot share other paths: run this command as root on a node")
+	ShareOptionNeedsRoot = refusalOf("options", "share-option-needs-root",
+		"the share option {option} may give clients the rights of root, or more than the directory, and a request over the "+
+			"network can neither set it nor change a share that keeps it: run this command as root on a node")
+	ShareWouldExportServer = phrase("share-would-export-server",
+		"the share {resource} would export the server's own {path}, unless the share is removed first: run this command as root on a node")
+	RotationInProgress = phrase("rotation-in-progress",
+		"the CA is being replaced, and {waits}: continue with `{action}`, and then retry",
+		"trust rotate")
+	RotationNeedsAllNodes = phrase("rotation-needs-all-nodes",
+		"every node gets a new certificate, and must be up for that. These are not up: {nodes:node}. Start them, or remove them "+
+			"with `{action}`",
+		"node evict")
+	RotationWaits = phrase("rotation-waits",
+		"{waits}. Old and new certificates are both valid until then: solve the problem, and run `{action}` again",
+		"trust rotate")
+	NewCertificateDamaged = phrase("new-certificate-damaged", "the new certificate is damaged")
 )
 
 // Reasons and other parts of sentences about users, roles, quotas and certificates.
@@ -129,4 +326,56 @@ var (
 	ForTheTag                = phrase("for-the-tag", " for the tag {tag:q}")
 	NoRole                   = phrase("no-role", "none")
 	TargetProcessLost        = phrase("target-process-lost", "it crashed, was killed, or could not load the data")
+	NeedsClusterRole         = phrase("needs-cluster-role",
+		"{what} needs a role for the whole cluster: ask an administrator of the cluster")
+	NoSuchVMWithTag = phrase("no-such-vm-with-tag",
+		"there is no VM {vm:q} with one of your tags: see `{action}`",
+		"vm list")
+	NeedsRoleForTag = phrase("needs-role-for-tag",
+		"this needs the role {role:word} for a tag of {vm:q}: ask an administrator of the cluster")
+	NameInUse                 = refusalOf("name", "name-in-use", "the name {typed:q} is in use: choose another")
+	DiskImageNeedsClusterRole = phrase("disk-image-needs-cluster-role",
+		"a disk image needs a role for the whole cluster: install from an ISO image, or clone a template that has your tag")
+	AddingExistingFile = phrase("adding-existing-file", "adding an existing file as a disk")
+	ChangingTag        = phrase("changing-tag", "adding or removing the tag {tag:q}")
+	VMNeedsOwnTag      = refusalOf("tag", "vm-needs-own-tag",
+		"the VM must have a tag for which you are an administrator: {administered_among}")
+	NotAnUploadedISO = refusalOf("iso", "not-an-uploaded-iso",
+		"{named:q} is not an uploaded ISO image: see `{action}`",
+		"media list")
+	SerialOutputNeedsOperator = phrase("serial-output-needs-operator",
+		"the output of the serial console of {vm:q} needs the role operator: ask an administrator of the cluster")
+	BackupOfAllVMs       = phrase("backup-of-all-vms", "a backup of all VMs")
+	CopyWithIdentity     = phrase("copy-with-identity", "a copy with the UUID and the addresses of its original")
+	ThisCall             = phrase("this-call", "this call")
+	CancellingAllBackups = phrase("cancelling-all-backups", "cancelling all backups")
+	NoSuchBackupJob      = phrase("no-such-backup-job", "there is no backup job {job}: see `{action}`", "backup jobs")
+	NoSuchRestorePoint   = phrase("no-such-restore-point",
+		"{vm} has no restore point {point:q}: see `{action}`",
+		"backup list")
+	UUIDOfDeletedVM = phrase("uuid-of-deleted-vm",
+		"{vm} has the UUID of a deleted VM of other users: give it its own with `{action}`, or ask an administrator of the cluster",
+		"vm add {vm:sh} --new-identity")
+	NoVisibleTrashEntry        = phrase("no-visible-trash-entry", "the trash has no entry {named:q}: see `{action}`", "trash list")
+	VisibleTrashEntryAmbiguous = phrase("visible-trash-entry-ambiguous",
+		"the trash has several entries for {named:q}: name one by its ID, from `{action}`",
+		"trash list")
+	RolesChanged = phrase("roles-changed",
+		"the roles of {user} have changed: repeat the command, or ask an administrator of the cluster")
+	RoleForTagLost = phrase("role-for-tag-lost",
+		"you no longer have the role {role:word} for a tag of {name:q}: ask an administrator of the cluster")
+	NounMemory               = phrase("noun-memory", "memory")
+	NounVcpus                = phrase("noun-vcpus", "vCPUs")
+	NounDiskSpace            = phrase("noun-disk-space", "disk space")
+	AccountUnconfirmed       = phrase("account-unconfirmed", "the directory could not confirm the account for too long")
+	NodeNameWithCause        = phrase("node-name-with-cause", "{node}: {first}")
+	UserGoneFromDirectory    = phrase("user-gone-from-directory", "the directory no longer has the user")
+	UserAmbiguousInDirectory = phrase("user-ambiguous-in-directory", "several entries of the directory have the user's name")
+	ExpiryUnknown            = phrase("expiry-unknown", "the directory does not say when the account expires")
+	DisabledInDirectory      = phrase("disabled-in-directory", "the account is disabled or has expired in the directory")
+	Others                   = phrase("others", "others")
+	UnknownName              = phrase("unknown-name", "an unknown name")
+	OneSignIn                = phrase("one-sign-in", "a sign-in")
+	SignIns                  = phrase("sign-ins", "{count} sign-ins")
+	SignInsFailed            = phrase("sign-ins-failed", "{what} failed on {node}: as {users}; from {sources}")
 )

@@ -73,6 +73,41 @@ var (
 	CheckpointCancelled       = phrase("checkpoint-cancelled", "the checkpoint was cancelled")
 	VMBeingStopped            = phrase("vm-being-stopped", "the VM is being stopped")
 	OtherOperationFirst       = phrase("other-operation-first", "another operation on the VM takes priority")
+	VMVolumeSilentHere        = phrase("vm-volume-silent-here",
+		"the VM's volume does not respond on this node: see `{action}`",
+		"csv list")
+	NoHighlyAvailableVM = phrase("no-highly-available-vm",
+		"there is no highly available VM {vm:q}: see `{action}`, and add it with `{action2}`",
+		"vm list", "vm add")
+	NoCheckpointsYet = phrase("no-checkpoints-yet",
+		"{vm} has no checkpoints: create one with `{action}`",
+		"checkpoint create {vm:sh}")
+	NoSuchCheckpoint = phrase("no-such-checkpoint",
+		"{vm} has no checkpoint {name:q}: see `{action}`",
+		"checkpoint list {vm:sh}")
+	CheckpointGone        = phrase("checkpoint-gone", "the checkpoint of {vm} no longer exists: see `{action}`", "events")
+	RevertedButNotStarted = phrase("reverted-but-not-started",
+		"{vm} was reverted to the checkpoint {checkpoint}, but did not start: {detail}")
+	PreviousDisksInTrash = phrase("previous-disks-in-trash",
+		"{cause}. `{action}` brings its previous disks back",
+		"trash restore {entry:sh}")
+	CheckpointsToDeleteMissing = phrase("checkpoints-to-delete-missing", "name the checkpoints to delete, or request all")
+	CheckpointNameEmpty        = refusalOf("name", "checkpoint-name-empty", "the name of a checkpoint is empty")
+	CheckpointIndexPending     = phrase("checkpoint-index-pending",
+		"the list of checkpoints of {vm} is not yet written to its directory: see `{action}`, and retry the command",
+		"task list {vm:sh}")
+	CheckpointDeletedInCopy = phrase("checkpoint-deleted-in-copy", "the checkpoint {checkpoint} was deleted while it was copied")
+	RevertCouldNotRun       = phrase("revert-could-not-run",
+		"{vm} could not run after a revert to the checkpoint {checkpoint}: {problems}. {remedy}")
+	CheckpointFileMissing = phrase("checkpoint-file-missing",
+		"the checkpoint {checkpoint} of {vm} needs {path}, which does not exist. Nothing was changed: put the file back, or "+
+			"restore the machine from a backup")
+	RevertNeedsSpace = phrase("revert-needs-space",
+		"{volume} is full: a revert of {vm} needs {need:MiB} MiB for new overlays before it can discard the old ones, and {free} "+
+			"KiB are free. Nothing was changed: free that much, or make the LUN larger and run `{action}`",
+		"csv grow {volume:sh}")
+	ResumeUnchecked = phrase("resume-unchecked",
+		"nothing was changed, because it is unknown whether the node of {vm} can resume from the checkpoint: {cause}")
 )
 
 // Reasons and other parts of sentences about checkpoints.
@@ -85,11 +120,24 @@ var (
 	DeleteCheckpointsAdvice = phrase("delete-checkpoints-advice",
 		"delete those that you do not need with `{action}`",
 		"checkpoint delete {vm:sh} NAME")
-	WasInterrupted        = phrase("was-interrupted", "it was interrupted")
-	CheckpointNotMade     = phrase("checkpoint-not-made", "the checkpoint {checkpoint} of {vm} was not made")
-	NotReverted           = phrase("not-reverted", "{vm} was not reverted to the checkpoint {checkpoint}, and stays off")
-	WithMemory            = phrase("with-memory", ", with its memory")
-	WithFrozenFileSystems = phrase("with-frozen-file-systems", ", with frozen file systems")
-	ItsNodeLacksVolume    = phrase("its-node-lacks-volume", "its node does not reach {volume}")
-	VMIsPaused            = phrase("vm-is-paused", "the VM is paused{reason}")
+	WasInterrupted            = phrase("was-interrupted", "it was interrupted")
+	CheckpointNotMade         = phrase("checkpoint-not-made", "the checkpoint {checkpoint} of {vm} was not made")
+	NotReverted               = phrase("not-reverted", "{vm} was not reverted to the checkpoint {checkpoint}, and stays off")
+	WithMemory                = phrase("with-memory", ", with its memory")
+	WithFrozenFileSystems     = phrase("with-frozen-file-systems", ", with frozen file systems")
+	ItsNodeLacksVolume        = phrase("its-node-lacks-volume", "its node does not reach {volume}")
+	VMIsPaused                = phrase("vm-is-paused", "the VM is paused{reason}")
+	CheckpointNotCreated      = phrase("checkpoint-not-created", "the checkpoint of {vm} was not created")
+	NotRevertedAndOff         = phrase("not-reverted-and-off", "{vm} was not reverted to the checkpoint, and is off")
+	NothingChanged            = phrase("nothing-changed", "Nothing was changed")
+	RevertWithoutMemoryAdvice = phrase("revert-without-memory-advice",
+		". Solve that, or boot from the checkpoint's disks with `{action}`",
+		"checkpoint revert {vm:sh} {checkpoint:sh} --without-memory")
+	StopFirstAdvice         = phrase("stop-first-advice", ". Solve that, or stop the VM first")
+	CheckpointMemoryMissing = phrase("checkpoint-memory-missing", "its memory, {path}, is missing or damaged")
+	CheckpointIdentityTaken = phrase("checkpoint-identity-taken",
+		"the checkpoint's memory has {shared}, which {other:vm} has now")
+	CheckpointMemoryDamaged = phrase("checkpoint-memory-damaged", "its memory, {path}, is damaged")
+	SettingsUnreadable      = phrase("settings-unreadable", "its settings cannot be read: {error}")
+	SettingsLackDisk        = phrase("settings-lack-disk", "its settings do not name the disk {path} any more")
 )

@@ -9,6 +9,7 @@ var (
 	NotifyRestored  = event("notify-restored", info, "notifications reach {target} again")
 	ClusterUpgraded = event("cluster-upgraded", info,
 		"the database now has format {format}, it had {from}: nodes that do not support it can no longer join")
+	DiskTaken = event("disk-taken", warning, "{disk} is used because of --force, although {removed}")
 )
 
 // Refusals about the cluster as a whole.
@@ -47,6 +48,53 @@ var (
 	LabelFirstCharacter = phrase("label-first-character", "it begins with {number} instead of a letter, a digit or '_'")
 	LabelCharacter      = phrase("label-character",
 		"it contains {number}; allowed are letters and digits of any script, spaces, and - _ . ( ) +")
+	NodesToAddMissing = refusalOf("node", "nodes-to-add-missing", "name the nodes to add with --node")
+	AllAreNodes       = refusalOf("node", "all-are-nodes",
+		"all named servers are already nodes of this cluster: see `{action}`. If one was reinstalled, evict it with `{action2}`, "+
+			"and then add it",
+		"node list", "node evict")
+	TimeSpanReversed   = phrase("time-span-reversed", "the time span ends before it begins")
+	SensitivityInvalid = refusalOf("sensitivity", "sensitivity-invalid", "--sensitivity: {cause}")
+	UpgradeWaits       = phrase("upgrade-waits",
+		"the database stays at format {from}: {waits}; upgrade those nodes, then retry")
+	ClusterdStopping = phrase("clusterd-stopping", "clusterd is stopping: retry the command")
+	NoteLength       = refusalOf("text", "note-length",
+		"a note must have 1 to {max_note} bytes of text, but this one has {count}")
+	NoteLevel = refusalOf("level", "note-level",
+		"the level of a note is {info}, {warning} or {error}, not {level:q}")
+	NoSuchFailover = phrase("no-such-failover",
+		"there is no failover {id}: see `{action}` for the latest ones, and `{action2}` for older ones",
+		"failover list", "events")
+	NotInACluster = phrase("not-in-a-cluster",
+		"this node is not in a cluster: create one with `{action}`, or add the node with `{action2}` on a member",
+		"create", "node add")
+	TimedOut         = phrase("timed-out", "{step}: timed out")
+	LoadJustStarted  = phrase("load-just-started", "{node} has only just started measuring its load")
+	VMMovedRunAgain  = phrase("vm-moved-run-again", "{vm} has just moved to another node: run the command again")
+	TooManyAddresses = phrase("too-many-addresses",
+		"{count} addresses were given, but at most {max_addresses} are allowed at once")
+	TooManyHostNames = phrase("too-many-host-names",
+		"{count} names were given, but at most {max_hosts} are allowed at once")
+	HostNameWithoutKey = refusalOf("node", "host-name-without-key",
+		"{node:q} is a host name, and there is no shared key in {enroll_key_path}: use the line that `{action}` prints on that node",
+		"node enroll")
+	NodeAtAddressWithCause = phrase("node-at-address-with-cause", "node {node} at {address}: {cause}")
+	RestoreNeedsNodes      = refusalOf("node", "restore-needs-nodes",
+		"this server is not in a cluster: name the nodes of the new one with --node")
+	RestoreStepsFailed = phrase("restore-steps-failed",
+		"{failed} steps failed, as shown above: solve the problems, and repeat the command, which restores only what is missing")
+	ImageGone            = phrase("image-gone", "its image is gone: {cause}")
+	ValidationInProgress = phrase("validation-in-progress",
+		"this node can run {cap} validation at a time, and one is in progress: wait until it has finished")
+	NotAKernelLUN = phrase("not-a-kernel-lun",
+		"{text} is not a kernel LUN: write it as in /dev/disk/by-id/wwn-0x5000c500a1b2c3d4")
+	KernelLUNTestInCluster = phrase("kernel-lun-test-in-cluster",
+		"{name} cannot be tested from a node of a cluster: test kernel LUNs before you create the cluster")
+	TooManyLUNs  = phrase("too-many-luns", "{count} LUNs were given, but at most {max_disks} are allowed at once")
+	WaitTimedOut = phrase("wait-timed-out",
+		"waited {limit} until {what}, without success: see `{action}` and `{action2}`",
+		"status", "events")
+	IsNotUp = phrase("is-not-up", "it is not up")
 )
 
 // Reasons and other parts of sentences about the cluster as a whole.
@@ -63,7 +111,20 @@ var (
 		"this needs format {need} of the database, which has format {format}: run `{action}` when all nodes have a version that "+
 			"supports it (`{action2}` names the others)",
 		"cluster upgrade", "cluster show")
-	TwoClauses       = phrase("two-clauses", "{first}; {second}")
-	NounResourceOf   = phrase("noun-resource-of", "resource of {vm}")
-	EntryNotACommand = phrase("entry-not-a-command", "entry {index} is not a command: {cause}")
+	TwoClauses               = phrase("two-clauses", "{first}; {second}")
+	NounResourceOf           = phrase("noun-resource-of", "resource of {vm}")
+	EntryNotACommand         = phrase("entry-not-a-command", "entry {index} is not a command: {cause}")
+	RequestedByAdministrator = phrase("requested-by-administrator", "requested by an administrator")
+	TaskToTemplate           = phrase("task-to-template", "to a template")
+	TaskFromTemplate         = phrase("task-from-template", "from a template")
+	TagsDropped              = phrase("tags-dropped",
+		"{vm} lacks the tags {dropped}, which would give users a role for it: if it is theirs, or a backup schedule selects it "+
+			"by them, add them with `{action}`",
+		"vm set {vm:sh} --tag TAG")
+	VotesNeedMajority   = phrase("votes-need-majority", "votes cannot be reassigned without a majority")
+	VoteAfterCatchingUp = phrase("vote-after-catching-up", "it gets its vote once it has caught up")
+	AboutToLoseVote     = phrase("about-to-lose-vote", "it is about to lose its vote: {reason}")
+	UnitUnchecked       = phrase("unit-unchecked",
+		"cannot check on {node} whether it has {unit} ({cause}): the unit must exist there, and is stopped there if it runs")
+	NodeLacking = phrase("node-lacking", "{node} {lack}")
 )

@@ -67,6 +67,14 @@ var (
 	NotDisarmed      = phrase("not-disarmed", "the cluster is not disarmed")
 	NodeNotHeld      = phrase("node-not-held",
 		"node {node_name} is not up at epoch {epoch}, or the cluster is not disarmed")
+	DrainForceInvalid = refusalOf("force", "drain-force-invalid",
+		"--force cannot be {force:q}: choose stop, save or wait")
+	DrainBlocked = refusalOf("force", "drain-blocked",
+		"not all VMs and groups can move from {node}, so nothing was changed: {stuck}. With --force stop or --force save they "+
+			"are stopped or saved; with --force wait the drain begins and waits for them")
+	DrainDeadlineInvalid = phrase("drain-deadline-invalid",
+		"a deadline of {within} ms with the force {force:q} is invalid: give a positive time, stop or save, and no check")
+	ShutdownContinues = phrase("shutdown-continues", "the shutdown continues; still running: {running:vm}")
 )
 
 // Reasons and other parts of sentences about drains, the disarmed cluster and its shutdown.
@@ -117,5 +125,6 @@ var (
 		"its migration to {node} failed {times}, and will be retried: {reason}")
 	CannotBeSavedInState = phrase("cannot-be-saved-in-state",
 		"{reason}; it cannot be saved in this state (--force stop would stop it)")
-	AndOthers = phrase("and-others", "{waits}; and {count} others")
+	AndOthers      = phrase("and-others", "{waits}; and {count} others")
+	NameWithRemark = phrase("name-with-remark", "{name:vm} ({first})")
 )

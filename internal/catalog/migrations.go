@@ -86,6 +86,16 @@ var (
 		"{streams} streams are too many: the limit is {max_streams}")
 	MaxBandwidthTooLow = refusalOf("max-bandwidth", "max-bandwidth-too-low",
 		"the maximum bandwidth, {max_bandwidth} bytes a second, is less than the bandwidth, {bandwidth}")
+	MigrationOfGroup = phrase("migration-of-group",
+		"{vm} is a group of resources: move it with `{action}`",
+		"group move {vm:sh}")
+	NotRunningOnNode      = phrase("not-running-on-node", "{vm} is not running on {node}")
+	CannotBeMoved         = phrase("cannot-be-moved", "{vm} cannot be moved: {explain}")
+	MigrationNotStarted   = phrase("migration-not-started", "the migration has not started")
+	NoStorageMove         = phrase("no-storage-move", "{vm} is not being moved to another volume")
+	StorageMoveSuperseded = phrase("storage-move-superseded",
+		"{vm} was removed, or is now being moved to another volume: see `{action}`",
+		"events")
 )
 
 // Reasons and other parts of sentences about migrations and storage moves.
@@ -189,4 +199,36 @@ var (
 	VMNotLoaded             = phrase("vm-not-loaded", "the VM could not be loaded: {reason}")
 	ResumedBeforeOwnership  = phrase("resumed-before-ownership", "the VM was resumed before this node owned it")
 	VMDidNotRun             = phrase("vm-did-not-run", "the VM did not run within {start_timeout}: {failed}")
+	AlreadyThere            = phrase("already-there", "the VM is already there")
+	VMCPUModelLacking       = phrase("vm-cpu-model-lacking", "the VM runs with the CPU model {cpu_model}, and {lacks}")
+	SourceNodeSilent        = phrase("source-node-silent", "the source node does not respond ({cause}): see `{action}`", "events")
+	SourceSilentVMSwitched  = phrase("source-silent-vm-switched",
+		"the source node does not respond; the VM now belongs to {node}: see `{action}`",
+		"events")
+	CheckNeedsRunningVM = phrase("check-needs-running-vm",
+		"{vm} is not running (it is {state:word}): only a running VM can be migrated live")
+	DirtyRateUnknown = phrase("dirty-rate-unknown",
+		"QEMU could not measure how fast {vm} changes its memory, so the migration may take longer than forecast")
+	PausedWhileCopied = phrase("paused-while-copied",
+		"{vm} is paused while it is copied, because QEMU {version} without KVM misses memory changes of a running VM; use KVM, "+
+			"or QEMU 9.0 or later")
+	NetworkSpeedUnknown = phrase("network-speed-unknown",
+		"the speed of the network could not be measured: the journal of clusterd on the source node has the reason")
+	CopyCannotFinish = phrase("copy-cannot-finish",
+		"{vm} changes {dirty_rate} MiB/s of its memory, and the network path carries {rate}: the copy cannot finish while the VM "+
+			"runs at full speed")
+	AdministratorCancelled = phrase("administrator-cancelled", "an administrator cancelled it")
+	WaitingForStp          = phrase("waiting-for-stp",
+		"waiting {delay} for STP, since the target's version does not check its bridges")
+	CarriageUnsupported     = phrase("carriage-unsupported", "the target supports {carriage}, not {carriage2}")
+	OneStream               = phrase("one-stream", "one stream")
+	Streams                 = phrase("streams", "{streams} streams")
+	Compressed              = phrase("compressed", "{text}, compressed")
+	MemoryChangesFaster     = phrase("memory-changes-faster", "memory changes faster than it is copied: {text}")
+	RemedyWaiting           = phrase("remedy-waiting", "waiting")
+	RemedyPause             = phrase("remedy-pause", "allowing a pause of {limit}")
+	RemedyThrottle          = phrase("remedy-throttle", "throttling the VM's CPUs by up to {step} %")
+	RemedyNoBandwidthLimit  = phrase("remedy-no-bandwidth-limit", "removing the bandwidth limit")
+	RemedyMoreBandwidth     = phrase("remedy-more-bandwidth", "raising the bandwidth limit to {rate} MiB/s")
+	WaitingForTargetNetwork = phrase("waiting-for-target-network", "waiting for the target's network: {reason}")
 )

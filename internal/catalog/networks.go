@@ -80,6 +80,18 @@ var (
 	VirtualNetworkNotMade = phrase("virtual-network-not-made",
 		"there is no virtual network {network:q}: see `{action}`, or make it with `{action2}`",
 		"vnet list", "vnet add")
+	ClusterIPUnreadable = refusalOf("ip", "cluster-ip-unreadable",
+		"--ip {text} is not an address: write it as 192.168.100.200 or 2001:db8::200")
+	ClusterIPInvalid = refusalOf("ip", "cluster-ip-invalid",
+		"--ip {text:q} is not an address: write it as 192.168.100.200 or 2001:db8::200")
+	ClusterIPOfNode = refusalOf("ip", "cluster-ip-of-node",
+		"--ip {ip} is this node's own address: the cluster needs one of its own")
+	ClusterIPReserved = refusalOf("ip", "cluster-ip-reserved", "--ip {ip} is {reason}: choose another address there")
+	ClusterIPOutside  = refusalOf("ip", "cluster-ip-outside",
+		"--ip {ip} is in none of this node's networks, which are {networks}")
+	ResourceIPReserved = refusalOf("ip", "resource-ip-reserved", "ip={ip} is {reason}: choose another address there")
+	WillRetry          = phrase("will-retry", "{detail}; Quorate will retry")
+	TrunkInvalid       = refusalOf("trunk", "trunk-invalid", "trunk: {cause}")
 )
 
 // Reasons and other parts of sentences about networks and addresses.
@@ -99,7 +111,29 @@ var (
 		"vnet list")
 	VirtualNetworkInUse = phrase("virtual-network-in-use",
 		"the virtual network {network} is used by {machines:vm}: first assign them another network, in their settings while they are off")
-	BridgeOnNode = phrase("bridge-on-node", ", on {node} {bridge}")
-	WithVLAN     = phrase("with-vlan", ", VLAN {vlan}")
-	WithTrunk    = phrase("with-trunk", ", trunk {trunk}")
+	BridgeOnNode     = phrase("bridge-on-node", ", on {node} {bridge}")
+	WithVLAN         = phrase("with-vlan", ", VLAN {vlan}")
+	WithTrunk        = phrase("with-trunk", ", trunk {trunk}")
+	NetworkAddress   = phrase("network-address", "the address of the network {prefix} itself")
+	BroadcastAddress = phrase("broadcast-address", "the broadcast address of the network {prefix}")
+	BridgeUsesStp    = phrase("bridge-uses-stp",
+		"the bridge {bridge} of {node} uses STP, which delays each migration to that node by about {delays}, and leaves a VM "+
+			"that starts there without a network for as long: unless the bridge has redundant uplinks, run `ip link set {bridge} "+
+			"type bridge stp_state 0` there, and disable STP in its network configuration")
+	KnownVirtualNetworks      = phrase("known-virtual-networks", "; the virtual networks are {known}")
+	VirtualNetworkLacksBridge = phrase("virtual-network-lacks-bridge",
+		"the virtual network {network} uses the bridge {bridge}, which {node} does not have: create it there, or set another "+
+			"with `{action}`",
+		"vnet set {network:q} --bridge {node:sh}=BRIDGE")
+	ConfiguredBridgeMissing = phrase("configured-bridge-missing",
+		"{node} has no bridge {bridge}, which its clusterd.yaml names for the network {network:q}: create it, or name another")
+	NoBridgeOrNetwork = phrase("no-bridge-or-network",
+		"{node} has no bridge {network}, and there is no virtual network of that name: create the bridge, or add the network "+
+			"with `{action}`",
+		"vnet add")
+	BridgeWithoutVlans = phrase("bridge-without-vlans",
+		"the virtual network {network} has VLANs, but the bridge {bridge} of {node} does not separate VLANs: enable that there "+
+			"with `ip link set {bridge} type bridge vlan_filtering 1`, and in its network configuration")
+	BridgeDown = phrase("bridge-down",
+		"the bridge {bridge} of {node}, for the network {network}, is down: bring it up there with `ip link set {bridge} up`")
 )

@@ -88,7 +88,118 @@ var (
 		"{node} is quarantined, because it was declared dead {quarantine_losses} times within an hour: choose another node, or "+
 			"end the quarantine with `{action}`",
 		"node quarantine clear {node:sh}")
-	NoQuorum = phrase("no-quorum", "no quorum: {have} of {total} votes are present, {needed} are needed")
+	NoQuorum          = phrase("no-quorum", "no quorum: {have} of {total} votes are present, {needed} are needed")
+	ClusterIncomplete = phrase("cluster-incomplete",
+		"cluster {create} was created, but is not complete. Solve this problem, and run the same command again: {cause}")
+	ShareWithDisk = refusalOf("share", "share-with-disk",
+		"a witness on a share needs the mode {node_and_share_majority:word} and no disk: omit --share or --witness")
+	ShareNotAbsolute = refusalOf("share", "share-not-absolute",
+		"use the path at which all nodes have the share mounted: {share:q} is not an absolute path")
+	ShareUnfit     = refusalOf("share", "share-unfit", "{share} cannot hold the witness: {cause}")
+	TooManyServers = refusalOf("node", "too-many-servers",
+		"{count} servers are named with --node, but one command accepts at most {max_named}")
+	NodeWithCause    = phrase("node-with-cause", "node {node}: {cause}")
+	ServerNamedTwice = refusalOf("node", "server-named-twice",
+		"{node_label} is named twice with --node: name each server once")
+	SameServerTwice = refusalOf("node", "same-server-twice",
+		"{node_label} and {node_label2} are the same server, {node}: name each server once with --node")
+	ServersShareName = refusalOf("node", "servers-share-name",
+		"two servers are named {node}: give one of them another host name, or `name:` in /etc/quorate/clusterd.yaml")
+	PortalLoginFailed  = refusalOf("portal", "portal-login-failed", "node {node}: log in to {portal}: {cause}")
+	NodeInOtherCluster = refusalOf("node", "node-in-other-cluster", "node {node} is already in cluster {cluster_id}")
+	AlreadyInCluster   = phrase("already-in-cluster",
+		"node {node} is already in cluster {have}: add other nodes with `{action}`",
+		"node add")
+	WitnessNeedsSAN = refusalOf("portal", "witness-needs-san",
+		"a witness on a disk needs a SAN: name its portal with --portal{withheld_luns}")
+	WitnessLUNUnopened = phrase("witness-lun-unopened", "open {url} for the witness: {cause}")
+	WitnessLUNOccupied = refusalOf("witness", "witness-lun-occupied",
+		"{url} cannot be the witness: {occupancy}. If that is no longer needed, repeat the command with --force, which removes "+
+			"it, or name another LUN with --witness")
+	WitnessLUNUnseen     = refusalOf("witness", "witness-lun-unseen", "this node sees no LUN {witness:q}; it sees {seen}")
+	CreateLUNAdvice      = refusalOf("quorum", "create-lun-advice", "create one on the SAN, or choose another --quorum")
+	NoSuitableWitnessLUN = phrase("no-suitable-witness-lun", "no LUN is suitable as witness: {cause}")
+	DepartureUnnoticed   = phrase("departure-unnoticed",
+		"{node} was removed, but has not noticed it after {departure_timeout}: restart clusterd there, and repeat the command")
+	WrongClusterName = refusalOf("name", "wrong-cluster-name",
+		"this is cluster {cluster}, not {name:q}: nothing was done")
+	GroupsNotOff     = phrase("groups-not-off", "these VMs and groups are not off: {groups:vm}. Stop them first")
+	NodesNotNotified = phrase("nodes-not-notified",
+		"these nodes are not up, and could not be notified: {nodes:node}. Start them, or remove them with `{action}`",
+		"node evict")
+	NoSuchFenceOption   = phrase("no-such-fence-option", "{agent} has no option {name:q}; it has {known}")
+	NoFenceAgent        = phrase("no-fence-agent", "no fence agent is set for {node}: see `{action}`", "fence set")
+	NoFenceAgentHere    = phrase("no-fence-agent-here", "no fence agent is set for node {id} here")
+	FenceWouldEndQuorum = phrase("fence-would-end-quorum",
+		"without {node} the cluster would have no quorum: see `{action}`",
+		"quorum show")
+	ForceWithoutDatabase = phrase("force-without-database",
+		"this node has no copy of the database: force quorum on another node")
+	ForceWithQuorum        = phrase("force-with-quorum", "the cluster has quorum: there is nothing to force")
+	NewerDatabaseElsewhere = phrase("newer-database-elsewhere",
+		"{node} is reachable and has a newer copy of the database than this node: force quorum there")
+	ServerUnfit          = phrase("server-unfit", "server {node} cannot be a node, and nothing was changed: {keeper_fault}")
+	NodeWithoutAddress   = phrase("node-without-address", "this node has no address: configure its network first")
+	NotAWitnessDirectory = phrase("not-a-witness-directory", "{folder:q} is not the directory of a witness")
+	NodeIsLeaving        = phrase("node-is-leaving",
+		"node {node} is leaving the cluster: run the command again when `{action}` no longer shows it",
+		"node list")
+	WaitFailed           = phrase("wait-failed", "waited {limit} until {what}, without success: {cause}")
+	NodeAddFailed        = phrase("node-add-failed", "add node {node}: {cause}")
+	IsInCluster          = phrase("is-in-cluster", "it is already in cluster {cluster_name}")
+	NodeRemovedMeanwhile = phrase("node-removed-meanwhile", "node {node} was removed in the meantime")
+	NodeRemovedAgain     = phrase("node-removed-again",
+		"{cause}: it was removed again. The logs of its clusterd and noded have the reason. Solve the problem, and run the same "+
+			"command again")
+	VersionTooOld  = phrase("version-too-old", "its version {version} is too old for this cluster: upgrade it first")
+	NodeAddedNotUp = phrase("node-added-not-up",
+		"node {node} was added, but is not up: check that clusterd and noded run there, or remove it with `{action}`",
+		"node evict {node:sh}")
+	DiskUnopened      = phrase("disk-unopened", "open {disk}: {cause}")
+	RemovalFailed     = phrase("removal-failed", "remove {folder}: {cause}")
+	NoSuchClusterDisk = phrase("no-such-cluster-disk",
+		"there is no disk {name:q} in the cluster: see `{action}`, and `{action2}`",
+		"disk list", "disk add")
+	DiskNeedsAllNodes = phrase("disk-needs-all-nodes",
+		"{node} is not up, and every node must see a disk: start {node} first, or remove it with `{action}`",
+		"node evict {node:sh}")
+	LUNNotSeenByAll = phrase("lun-not-seen-by-all",
+		"there is no LUN {which:q} that every node sees: log in to its portal on every node with `{action}`",
+		"san login")
+	LUNListFailed        = phrase("lun-list-failed", "list the LUNs of {names}: {cause}")
+	IscsiTargetWithCause = phrase("iscsi-target-with-cause", "target {iqn}: {error}")
+	QuorumModeInvalid    = refusalOf("mode", "quorum-mode-invalid", "invalid quorum mode: {cause}")
+	ModeWithoutDisk      = refusalOf("witness", "mode-without-disk",
+		"the mode {mode:word} has no witness on a disk: omit {disk:q}, or choose the mode {node_and_disk_majority:word}")
+	ModeWithoutShare = refusalOf("share", "mode-without-share",
+		"the mode {mode:word} has no witness on a share: omit {share:q}, or choose the mode {node_and_share_majority:word}")
+	WitnessDiskInUse = refusalOf("witness", "witness-disk-in-use",
+		"{disk} is already in use, as {role:word}: choose an available disk")
+	WitnessDiskTooSmall = refusalOf("witness", "witness-disk-too-small",
+		"{disk} has {bytes:MiB} MiB, a witness needs {min_witness_size:MiB} MiB")
+	AddDiskAdvice         = phrase("add-disk-advice", "add one with `{action}`", "disk add")
+	NoSuitableWitnessDisk = phrase("no-suitable-witness-disk", "no disk is suitable as witness: {cause}")
+	VotesNotChangedYet    = phrase("votes-not-changed-yet",
+		"the mode is set, but the votes have not changed yet (the witness is {state:word} here: {reason}): see `{action}`: {cause}",
+		"quorum show")
+	NoSuchNode         = phrase("no-such-node", "there is no node {name:q}: see `{action}`", "node list")
+	WitnessUnopened    = phrase("witness-unopened", "open {url} as witness: {cause}")
+	WitnessLUNReplaced = phrase("witness-lun-replaced",
+		"{url} is now {got}, not {id}: check the SAN, then run `{action}` again",
+		"disk add")
+	CapabilitiesUnknown        = phrase("capabilities-unknown", "query the capabilities of {url}: {cause}")
+	WitnessWithoutReservations = phrase("witness-without-reservations",
+		"{url} does not support persistent reservations (SPC-4 5.13), and cannot be a witness: choose a LUN of a SAN that supports them")
+	EraseFailed         = phrase("erase-failed", "erase the old content of {url}: {cause}")
+	DiskUnfitForWitness = refusalOf("witness", "disk-unfit-for-witness",
+		"{disk} cannot be the witness: {cause}. Choose another LUN, and check it with `{action}`",
+		"validate")
+	NodesCannotConnect = phrase("nodes-cannot-connect",
+		"{from:node} cannot reach clusterd of {to:node} on port {port}, so {enrollee:node} was not added: check the firewalls, "+
+			"and that clusterd listens on the addresses of the cluster's networks: {cause}")
+	SharePathRelative = refusalOf("share", "share-path-relative",
+		"with --share, use the path at which all nodes have the share mounted: {dir:q} is not an absolute path")
+	ShareWitnessFailed = phrase("share-witness-failed", "create the witness on the share: {cause}")
 )
 
 // Reasons and other parts of sentences about nodes, quorum and fencing.
@@ -128,4 +239,12 @@ var (
 	DeclaredDeadRepeatedly = phrase("declared-dead-repeatedly", "it was declared dead {quarantine_losses} times within an hour")
 	NormalWithFormerLease  = phrase("normal-with-former-lease", "normal with the former lease")
 	TheSensitivity         = phrase("the-sensitivity", "the sensitivity")
+	EnrolmentLineOf        = phrase("enrolment-line-of", "the enrolment line of {node}")
+	OneAfterAnother        = phrase("one-after-another", "{first}{second}")
+	FencedByAdministrator  = phrase("fenced-by-administrator", "an administrator fenced it")
+	ClusterHasLeader       = phrase("cluster-has-leader", "the cluster has a leader")
+	NoWitnessNeeded        = phrase("no-witness-needed", "{nodes} nodes have an odd number of votes, so no witness is needed")
+	NoWitnessLUN           = phrase("no-witness-lun", "{nodes} nodes need a witness, but no LUN is suitable")
+	WitnessChosen          = phrase("witness-chosen",
+		"{nodes} nodes have an even number of votes, so a witness is needed; {candidate} is the smallest suitable LUN that all nodes see")
 )

@@ -169,9 +169,12 @@ var (
 		"{pattern:q} is not the name of a VM, or a pattern such as sql*")
 	BalanceRuleMeasure = refusalOf("rules", "balance-rule-measure",
 		"{measure:q} cannot be measured: use processor, memory or pressure")
-	BalanceRuleLimit = refusalOf("rules", "balance-rule-limit", "the limit can be at most {max_rule_percent}%")
-	BalanceRuleTime  = refusalOf("rules", "balance-rule-time", "the time can be at most {max_rule_time}, not {for}")
-	BalanceRuleClass = refusalOf("rules", "balance-rule-class", "{class:q} is not a valid class of nodes")
+	BalanceRuleLimit   = refusalOf("rules", "balance-rule-limit", "the limit can be at most {max_rule_percent}%")
+	BalanceRuleTime    = refusalOf("rules", "balance-rule-time", "the time can be at most {max_rule_time}, not {for}")
+	BalanceRuleClass   = refusalOf("rules", "balance-rule-class", "{class:q} is not a valid class of nodes")
+	CPUModelUnknown    = refusalOf("cpu", "cpu-model-unknown", "{model:q}: {cause}; choose auto, host or {models}")
+	RuleKindInvalid    = refusalOf("kind", "rule-kind-invalid", "a rule cannot be {kind:q}: choose apart or together")
+	NotHighlyAvailable = phrase("not-highly-available", "{vm:q} is not a highly available VM: see `{action}`", "vm list")
 )
 
 // Reasons and other parts of sentences about placement, rules and load balancing.
@@ -266,4 +269,7 @@ var (
 	NoNodeCanRunIt         = phrase("no-node-can-run-it", "no node can run it")
 	NorOthers              = phrase("nor-others", "{value}; nor {count} others")
 	NotNode                = phrase("not-node", "; not {node}: {reason}")
+	QuorumLostWithout      = phrase("quorum-lost-without",
+		"lost if {nodes:node} were lost at the same time: no VM would start until nodes are back, or until `{action}`",
+		"quorum force")
 )

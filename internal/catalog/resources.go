@@ -114,7 +114,24 @@ var (
 		"unit={value} is not the name of a systemd service: write its full name, as in nginx.service or pg@main.service")
 	ResourceUnitTemplate = refusalOf("unit", "resource-unit-template",
 		"unit={value} is a template: name one of its instances, as in {value2}")
-	ResourceUnitReserved = refusalOf("unit", "resource-unit-reserved", "unit={value} is a part of the cluster software")
+	ResourceUnitReserved     = refusalOf("unit", "resource-unit-reserved", "unit={value} is a part of the cluster software")
+	ClusterAddressNotMovable = phrase("cluster-address-not-movable",
+		"the cluster places its own address: to move it off a node, run `{action}`",
+		"node drain NODE")
+	GroupMoveOfVM      = phrase("group-move-of-vm", "{vm} is a VM: move it with `{action}`", "live-migrate {vm:sh}")
+	GroupWasNotMoved   = phrase("group-was-not-moved", "{vm} was not moved, and is on {node}: see `{action}`", "events")
+	ResourceNotRunning = phrase("resource-not-running",
+		"{name} of {vm} is not running after {limit}. Its last start failed: {fault}. See `{action}`",
+		"resource show {vm:sh} {name:sh}")
+	ResourceRemovedMeanwhile = phrase("resource-removed-meanwhile", "{name} of {vm} was removed in the meantime")
+	GroupStoppedMeanwhile    = phrase("group-stopped-meanwhile",
+		"{vm} was stopped in the meantime; {name} is one of its resources")
+	ResourceFailedOnNode = phrase("resource-failed-on-node",
+		"{name} of {vm} failed on {node}: {fault}. See `{action}`, and correct it while the group is off",
+		"resource show {vm:sh} {name:sh}")
+	ResourceWaitsFor = phrase("resource-waits-for",
+		"{name} of {vm} waits for {lacks}: see `{action}`",
+		"resource list {vm:sh}")
 )
 
 // Reasons and other parts of sentences about the resources of groups.
@@ -137,4 +154,5 @@ var (
 	Once                     = phrase("once", "once")
 	Times                    = phrase("times", "{times} times")
 	KeyAndValue              = phrase("key-and-value", "{key}={value}")
+	WhichHasFailed           = phrase("which-has-failed", "{resources}, which has failed")
 )

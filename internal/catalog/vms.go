@@ -185,6 +185,143 @@ var (
 	WatchLimitReached  = phrase("watch-limit-reached",
 		"{vm} was reset or moved {count} times within {period}, which is the limit")
 	WatchActionMissing = phrase("watch-action-missing", "the command for {vm} names no valid action")
+	NeedsRoot          = phrase("needs-root", "{cause}: run this command as root on a node")
+	NotAVM             = phrase("not-a-vm", "{vm} is not a VM: see `{action}`", "group set --help")
+	ChangeOfSavedVM    = phrase("change-of-saved-vm",
+		"{vm} is saved, and will resume with its current devices: start it first, or discard its saved state with `{action}`",
+		"vm discard-state {vm:sh}")
+	CloneOfSavedVM = phrase("clone-of-saved-vm", "{vm} is saved: start it, and shut it down")
+	ControlInvalid = phrase("control-invalid",
+		"the operation is {operation:q}: it must be restart, reset, pause or resume")
+	RestartWouldLoseFiles = phrase("restart-would-lose-files",
+		"{vm} was not restarted: it runs with deleted files, which a restart would lose. See `{action}`",
+		"status")
+	RestartCouldNotStart = phrase("restart-could-not-start",
+		"{vm} was not restarted, because it could not start again: {cause}")
+	RemovedMeanwhile      = phrase("removed-meanwhile", "{vm} was removed in the meantime")
+	TaskDidNotComplete    = phrase("task-did-not-complete", "{task} did not complete: {reason}")
+	VMStoppedMeanwhile    = phrase("vm-stopped-meanwhile", "{vm} was stopped in the meantime")
+	ProcessRemains        = phrase("process-remains", "{vm} still has a process on {node}: try again when it has exited")
+	DeletedButDisksRemain = phrase("deleted-but-disks-remain",
+		"{vm} was deleted, but not all its disks on other volumes: {cause}")
+	GroupNotVM  = phrase("group-not-vm", "{vm} is a group, not a VM: see `{action}`", "group --help")
+	ISOUnusable = refusalOf("iso", "iso-unusable",
+		"{iso} cannot be used as an ISO image on {node}, the node of {vm}: {cause}")
+	CdDriveNeedsVM = phrase("cd-drive-needs-vm", "{vm} is not a VM, and has no CD drive")
+	CdOfSavedVM    = phrase("cd-of-saved-vm",
+		"{vm} is saved, and will resume with the ISO image that is in its drive: start it first")
+	AlreadyNamed         = refusalOf("name", "already-named", "the VM is already named {vm}")
+	RenamedDirectoryOnly = phrase("renamed-directory-only",
+		"the directory is now {to}, but the cluster still has the name {vm}: repeat the command: {cause}")
+	RenameChangesUsedPath = phrase("rename-changes-used-path",
+		"{other:vm} uses {path}, whose path would change: give it a file of its own first")
+	NotSavedContinues = phrase("not-saved-continues", "{vm} was not saved, and continues to run: {not_saved}")
+	SavedStateGone    = phrase("saved-state-gone",
+		"{vm} was saved, but its state was already restored or discarded: see `{action}`",
+		"events")
+	StartVMFirst        = phrase("start-vm-first", "{vm} is not running: start it with `{action}`", "vm start {vm:sh}")
+	KeyCombinationCount = phrase("key-combination-count",
+		"{number} key combinations were given; between 1 and {max_combinations} are allowed at once")
+	StopCancelledByStart = phrase("stop-cancelled-by-start", "the stop of {vm} was cancelled by a request to start it")
+	HardAndNeverCut      = phrase("hard-and-never-cut", "the request for {vm} has both hard and never_cut: choose one")
+	StopOfGroup          = phrase("stop-of-group", "{vm} is a group, not a VM: stop it with `{action}`", "group stop {vm:sh}")
+	VMIsNotRunning       = phrase("vm-is-not-running", "{vm:q} is not running")
+	ConnectionToVMFailed = phrase("connection-to-vm-failed", "connect to {vm}: {cause}")
+	AddOfRunningVM       = phrase("add-of-running-vm", "{vm} is running: a VM must be off when it is made highly available")
+	ReplicaNameUnchecked = phrase("replica-name-unchecked",
+		"{vm} is the name of a replica from the cluster {peer}, which cannot be read now: {cause}")
+	NameOfReplica = refusalOf("name", "name-of-replica",
+		"the name {vm} is taken by the replica of a VM of the cluster {peer}: use another name, or end that replication with `{action}`",
+		"replica disable {vm:sh}")
+	ReplicaVolumeGone = phrase("replica-volume-gone",
+		"the volume {volume}, on which the replicas of {peer} are kept, is no longer in the cluster {cluster}")
+	SavedStateUnusable = phrase("saved-state-unusable",
+		"{vm} is saved, but its state cannot be restored: {fault}. The state is kept. To start the VM from its disk, run `{action}` first",
+		"vm discard-state {vm:sh}")
+	DoesNotStartOnNode = phrase("does-not-start-on-node", "{vm} does not start on {node}: {detail}")
+	KeyEmpty           = refusalOf("key-file", "key-empty", "the key is empty: name its file with --key-file")
+	KeyNotNeeded       = phrase("key-not-needed",
+		"no disks of a VM {vm:q} are being copied, so no key is needed: see `{action}`",
+		"task list")
+	VMJustMoved             = phrase("vm-just-moved", "{vm} has just moved to another node: repeat the command")
+	UsedPathWouldBeReplaced = phrase("used-path-would-be-replaced",
+		"{other:vm} uses {path}, which would be replaced with {vm}: give it a file of its own first")
+	ReplicaPointGone = phrase("replica-point-gone",
+		"their restore point {point} from {peer} no longer exists: use another one, from `{action}`",
+		"replica points {vm:sh}")
+	BackupPointGone = phrase("backup-point-gone",
+		"their restore point {point} is no longer in {target}: restore another one, from `{action}`",
+		"backup list")
+	ImportedFilesGone = phrase("imported-files-gone",
+		"the imported files are gone or changed: put them back, or import the VM again: {cause}")
+	CannotChangeNow = phrase("cannot-change-now", "{vm} cannot be changed now: {reason}")
+	MACAddressTaken = refusalOf("mac", "mac-address-taken",
+		"{other:vm} already has {both}: choose another address, or leave it out for a new one (`{action}`)",
+		"vm show {other:vm:sh}")
+	MACAddressRunning = refusalOf("mac", "mac-address-running",
+		"{other:vm} still runs with {shared}: stop and start it first, or choose another address")
+	FileWithVolume = refusalOf("volume", "file-with-volume",
+		"the file {path} is used where it is: leave out the volume")
+	ChangeUnsupported = phrase("change-unsupported", "the request contains no change that this node's version supports")
+	VMOnTwoVolumes    = refusalOf("volume", "vm-on-two-volumes",
+		"there is a VM {vm:q} on {volume} and on {other}: name the volume with --volume")
+	UsedPathWouldBeDeleted = phrase("used-path-would-be-deleted",
+		"{other:vm} uses {path}, which would be deleted with {vm}: give it a file of its own first")
+	ImageExists              = refusalOf("name", "image-exists", "{cause}: use --replace, or another --name")
+	UploadWithoutDescription = phrase("upload-without-description", "the first request must describe the image")
+	ChangeAtNextStart        = phrase("change-at-next-start", "the change takes effect only at the next start of {vm}: {cause}")
+	NodeUnchecked            = phrase("node-unchecked", "cannot check whether {node} can run {vm}: {cause}")
+	NoNodeRestoresState      = phrase("no-node-restores-state",
+		"{vm} is saved, and no node can restore its state now: {reason}. The state is kept: solve the problem, and start the VM "+
+			"again. If that is impossible, discard the state with `{action}`: the contents of the VM's memory are then lost",
+		"vm discard-state {vm:sh}")
+	NodeAndBest = refusalOf("on", "node-and-best",
+		"the request names both the node {node} and the best node: choose one")
+	EarlyStartWouldFail = refusalOf("start", "early-start-would-fail",
+		"nothing was changed, because the VM could not start: leave --start out at first. {cause}")
+	NoSharedVolume  = phrase("no-shared-volume", "there is no shared volume: add one with `{action}`", "csv add")
+	VolumeAmbiguous = refusalOf("volume", "volume-ambiguous",
+		"there are several volumes: {names:volume}. Name one with --volume")
+	VMSearchFailed = phrase("vm-search-failed", "look for {vm} on {volume}: {cause}")
+	NoVMOnVolumes  = phrase("no-vm-on-volumes",
+		"there is no VM {vm:q} on the volumes: {volumes:volume}. Create it with `{action}`",
+		"vm create")
+	VMNotAdded = phrase("vm-not-added",
+		"{vm:q} is not a highly available VM: see `{action}`, and `{action2}`",
+		"vm list", "vm add")
+	WatchInvalid = refusalOf("watch", "watch-invalid",
+		"--watch cannot be {value:q}: choose agent, disk, qemu or none, and name a service with --watch-service")
+	NoSuchWatchAction = refusalOf("watch-action", "no-such-watch-action",
+		"the action for a VM cannot be {watch_action:q}: choose event, reset or move")
+	IdentityTaken = phrase("identity-taken", "{origin} has {shared}, which {other:vm} has now: {if_shared}")
+	VolumeTooFull = phrase("volume-too-full",
+		"{origin} has {bytes:MiB} MiB of data, and {volume} has {free:MiB} MiB free, so nothing was changed: {if_full}")
+	IncompleteCopyWithoutSource = phrase("incomplete-copy-without-source",
+		"{vm} cannot run, so nothing was changed: its disks were not completely copied when it left the cluster, and {cause}")
+	CopyBeginsAtNextStart = phrase("copy-begins-at-next-start",
+		"the copy of the disks of {vm} begins only with its next start: {cause}")
+	MovedDuringRestore = phrase("moved-during-restore",
+		"{vm} was moved to {volume} during the restore, and is unchanged: repeat the command")
+	OrAddExisting = phrase("or-add-existing",
+		"{cause}, or make the existing VM highly available with `{action}`",
+		"vm add {entry:sh}")
+	ReplaceInPlace = refusalOf("to", "replace-in-place",
+		"{entry} is on {volume}, and is replaced there: leave --to out")
+	VMNameTaken      = refusalOf("name", "vm-name-taken", "there is already a VM {name}: {if_taken}")
+	RestoreOverGroup = refusalOf("as", "restore-over-group",
+		"{vm} is a group, not a VM: restore under another name with --as")
+	RestoreOverRunningVM = refusalOf("as", "restore-over-running-vm",
+		"{vm} is not off: stop it first with `{action}`, or restore under another name with --as",
+		"vm stop {vm:sh}")
+	RestoreOverSavedVM = phrase("restore-over-saved-vm",
+		"{vm} is saved, and its memory does not fit other disks: discard it with `{action}`",
+		"vm discard-state {vm:sh}")
+	RestoreOverCheckpoints = refusalOf("as", "restore-over-checkpoints",
+		"{vm} has checkpoints, which do not fit other disks: delete them first (see `{action}`), or restore under another name with --as",
+		"checkpoint list {vm:sh}")
+	ReplaceOnOtherVolume = refusalOf("to", "replace-on-other-volume",
+		"{vm} is on {volume}, and is replaced there: leave --to out, and move it afterwards with `{action}`",
+		"vm move-storage")
 )
 
 // Reasons and other parts of sentences about VMs and groups.
@@ -279,7 +416,19 @@ var (
 	ButDisarmed            = phrase("but-disarmed", "; the cluster is disarmed")
 	ButWatchLimit          = phrase("but-watch-limit",
 		"; it was reset or moved {count} times within {period}, which is the limit")
-	ButResetUseless  = phrase("but-reset-useless", "; a reset cannot repair its disk")
-	ButFailoverLimit = phrase("but-failover-limit", "; it has reached the limit of its failovers")
-	ButNoOtherNode   = phrase("but-no-other-node", "; no other node can run it")
+	ButResetUseless   = phrase("but-reset-useless", "; a reset cannot repair its disk")
+	ButFailoverLimit  = phrase("but-failover-limit", "; it has reached the limit of its failovers")
+	ButNoOtherNode    = phrase("but-no-other-node", "; no other node can run it")
+	NounSavedState    = phrase("noun-saved-state", "saved state")
+	NeedsMissingFile  = phrase("needs-missing-file", "it needs {path}, which does not exist on {node}")
+	TaskAsVM          = phrase("task-as-vm", "as {vm}")
+	AnotherNameAdvice = refusalOf("name", "another-name-advice", "choose another name")
+	TaskForCdDrive    = phrase("task-for-cd-drive", "for its CD drive")
+	TaskForNewName    = phrase("task-for-new-name", "for its new name")
+	ProcessStillBusy  = phrase("process-still-busy",
+		"its node is still working on its process, which may be unresponsive. Check `{action}`, and retry the command",
+		"vm show {vm:sh}")
+	TaskToMakeHighlyAvailable = phrase("task-to-make-highly-available", "to make it highly available")
+	CauseAndAdvice            = phrase("cause-and-advice", "{first}: {second}; {third}")
+	BridgesUnreported         = phrase("bridges-unreported", "the node has not reported its bridges")
 )

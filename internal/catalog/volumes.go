@@ -124,7 +124,84 @@ var (
 		"{volume} is in {directory}: trim that file system with its own tools")
 	UnmapRateRange = refusalOf("rate", "unmap-rate-range",
 		"the rate of {rate} bytes per second must be from {min_unmap_rate:size}/s to {max_unmap_rate:size}/s")
-	VolumeDiskChanged = phrase("volume-disk-changed", "{volume} is no longer on the disk that was tested: try again")
+	VolumeDiskChanged         = phrase("volume-disk-changed", "{volume} is no longer on the disk that was tested: try again")
+	MaintenanceEndedMeanwhile = phrase("maintenance-ended-meanwhile", "the maintenance of {volume} was ended in the meantime")
+	MaintenanceCancelled      = phrase("maintenance-cancelled", "{reason}; the maintenance of {volume} is cancelled")
+	VolumeRemovalCancelled    = phrase("volume-removal-cancelled", "the removal of {volume} was cancelled")
+	VolumeMarkRemains         = phrase("volume-mark-remains",
+		"{volume} was removed, but its directory is still marked as a volume: {cause}")
+	VolumeNameTaken        = refusalOf("name", "volume-name-taken", "there is already a volume {volume}")
+	DiskInUse              = refusalOf("disk", "disk-in-use", "{disk} is already in use, as {role:word}")
+	NoFreeDisk             = phrase("no-free-disk", "no disk of the cluster is free: add one with `{action}`", "disk add")
+	CheckOfDirectory       = phrase("check-of-directory", "{volume} is in {dir}: check that file system with its own tools")
+	VolumeRemovedMeanwhile = phrase("volume-removed-meanwhile", "volume {volume} was removed in the meantime")
+	VolumeNotMoved         = phrase("volume-not-moved",
+		"{volume} was not moved: {node} coordinates it; see `{action}`",
+		"events")
+	DirectoryTestInvalid = phrase("directory-test-invalid", "{test:q} in {path:q} is not a valid directory test")
+	GrowOfDirectory      = phrase("grow-of-directory",
+		"{volume} is in {directory}: enlarge that file system with its own tools; Quorate then notices it")
+	LUNSizesDiffer = phrase("lun-sizes-differ",
+		"{node} sees {lun_size} bytes of the LUN of {volume}, but {other:node} sees {lun_size2}: first make the SAN present the "+
+			"full size to every node")
+	RateWithoutUnmap = refusalOf("rate", "rate-without-unmap",
+		"a rate applies only if the return of free space is switched on")
+	UnmapTestFailed  = phrase("unmap-test-failed", "test UNMAP on {node}: {cause}")
+	UnmapUnsupported = phrase("unmap-unsupported",
+		"{volume} cannot return free space to the SAN: {unsupported}. It needs a thinly provisioned SCSI LUN with UNMAP; enable "+
+			"both at the SAN")
+	UnmapTestNeedsAccess = phrase("unmap-test-needs-access",
+		"no node has direct access to {volume}, so its LUN cannot be tested: see `{action}`",
+		"csv show {volume:sh}")
+	UnmapTestNeedsTwoNodes = phrase("unmap-test-needs-two-nodes",
+		"the test whether the SAN refuses UNMAP from a fenced node needs two nodes with direct access to {volume}: try again "+
+			"when a second node has it")
+	UnmapUnfenced = phrase("unmap-unfenced",
+		"the SAN accepts UNMAP from a node whose key was removed, and the LUN of {volume} is used over several paths or a device "+
+			"of the kernel (on {nodes:node}), so a late UNMAP could destroy data. Ask the SAN's vendor for firmware that checks "+
+			"reservations for UNMAP, or use the LUN over Quorate's own iSCSI at a single portal")
+	VolumeClosed = refusalOf("volume", "volume-closed",
+		"{volume} is in maintenance or is being removed: see `{action}`",
+		"csv list")
+	DiskOnOtherVolume  = phrase("disk-on-other-volume", "{vm} has a disk on another volume: {cause}")
+	DiskOfOtherVMs     = phrase("disk-of-other-vms", "{path} is a disk of {others:vm}: remove it there first")
+	DiskMaybeOfOtherVM = phrase("disk-maybe-of-other-vm",
+		"{path} may be a disk of a VM on {unknown}, which cannot be read now: see `{action}`",
+		"csv list")
+	DiskNotRemoved         = phrase("disk-not-removed", "the disk {path} was not removed: {cause}")
+	DiskNotRestorableNow   = phrase("disk-not-restorable-now", "the disk {path} cannot be restored now: {unreadable}")
+	DiskRestoreFailed      = phrase("disk-restore-failed", "restore the disk {path}: {cause}")
+	VolumeOpeningOrClosing = phrase("volume-opening-or-closing",
+		"{volume} is being opened or closed on this node: try again in a moment")
+	KeepVolumeAdvice     = refusalOf("keep", "keep-volume-advice", "{cause}. To add the volume that is on it, use --keep")
+	DirectoryNotAbsolute = refusalOf("directory", "directory-not-absolute",
+		"use the path at which all nodes have the directory mounted: {dir:q} is not an absolute path, or is too long")
+	DirectoryFileSystemsDiffer = phrase("directory-file-systems-differ", "the directory is on {kind} there, but on {kind2} here")
+	DirectoryWithDiskOptions   = refusalOf("keep", "directory-with-disk-options",
+		"a directory is used as it is: omit the disk, --keep and --force")
+	DiskCreationFailed = phrase("disk-creation-failed", "create the disk {resource}: {cause}")
+	LUNEmpty           = refusalOf("format", "lun-empty",
+		"{name} is empty: choose a file system for it, as in format=ext4")
+	LUNNotEmpty = refusalOf("force", "lun-not-empty",
+		"{name} is not empty: {cause}. Without format=, an existing ext4 or XFS file system is used as it is. --force formats "+
+			"the LUN anyway, and its data is lost")
+	LUNFileSystemUnfit = refusalOf("force", "lun-file-system-unfit",
+		"{name} cannot be a group's disk: {cause}, and a group's disk needs ext4 or XFS. With format=ext4 and --force it is "+
+			"formatted, and its data is lost")
+	LUNUnfitForGroup         = phrase("lun-unfit-for-group", "{name} cannot be a group's disk: {cause}")
+	ReservationKeysMayRemain = phrase("reservation-keys-may-remain",
+		"{resource} was removed, but reservation keys may remain on {disk}: clear them on the SAN before you use it for anything "+
+			"but a group's disk: {cause}")
+	NvmeHostIDShared = phrase("nvme-host-id-shared",
+		"{other} and {node} reach {url} with the same NVMe host ID {host_id}, so neither could be fenced: write a new one to "+
+			"/etc/nvme/hostid on one of them, and connect again")
+	DiskTooLarge = refusalOf("size", "disk-too-large",
+		"a disk of {bytes} bytes is too large for {volume}, whose disks can have at most {max_disk_size} bytes (62 TiB): use several disks")
+	LargeDiskNeedsFormat = refusalOf("size", "large-disk-needs-format",
+		"a disk of {bytes} bytes on {volume} has more than 8 TiB: {cause}")
+	LUNTooLarge            = phrase("lun-too-large", "{name}: {cause}: make the LUN smaller, and use several volumes")
+	LargeVolumeNeedsFormat = phrase("large-volume-needs-format",
+		"{name}: a volume of {bytes} bytes has more than 16 TiB: {cause}")
 )
 
 // Reasons and other parts of sentences about disks and volumes.
@@ -147,4 +224,8 @@ var (
 	ListStartedAgain           = phrase("list-started-again", "started again")
 	LostItsPath                = phrase("lost-its-path", "{node} has lost its path to it")
 	CoordinatorsUneven         = phrase("coordinators-uneven", "{node} coordinates {from} volumes, {node2:node} {count}")
+	NotSavedKeepsRunning       = phrase("not-saved-keeps-running", "{vm} was not saved, and keeps running: {not_saved}")
+	VMsNotOffYet               = phrase("vms-not-off-yet", "these VMs are not off yet: {vms:vm}")
+	NotFencedYet               = phrase("not-fenced-yet", "{node} is not fenced yet")
+	HasNotClosedIt             = phrase("has-not-closed-it", "{node} has not closed it{reason}")
 )

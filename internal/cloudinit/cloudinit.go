@@ -11,7 +11,6 @@ package cloudinit
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"net/netip"
 	"regexp"
@@ -20,6 +19,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"quorate/internal/catalog"
 	"quorate/internal/edited"
 )
 
@@ -64,7 +64,7 @@ func (c Config) files(id, mac string) (map[string][]byte, error) {
 		return nil, err
 	}
 	if c.Hostname != "" && !IsHostname(c.Hostname) {
-		return nil, fmt.Errorf("the host name %q is not valid: use letters, digits and hyphens, as in web1 or web1.example.org", c.Hostname)
+		return nil, catalog.HostNameInvalid.Err(c.Hostname)
 	}
 	out := map[string][]byte{"user-data": user}
 	if out["meta-data"], err = yaml.Marshal(meta{id, c.Hostname, keys}); err == nil && network != nil {
@@ -84,7 +84,7 @@ type meta struct {
 // NICs.
 func (c Config) Check(cards int) error {
 	if c.Address != "" && cards == 0 {
-		return fmt.Errorf("the address %s needs a NIC: add one with --network", c.Address)
+		return catalog.AddressNeedsNIC.Err(c.Address)
 	}
 	_, err := c.files("", "")
 	return err
@@ -102,7 +102,7 @@ const cloudConfig = "#cloud-config"
 // userData returns the user data in UTF-8, with the line endings that cloud-init and shells expect.
 func (c Config) userData() ([]byte, error) {
 	if len(c.UserData) > MaxUserData {
-		return nil, fmt.Errorf("the cloud-init file has %d bytes; at most %d are allowed", len(c.UserData), MaxUserData)
+		return nil, catalog.CloudInitTooLarge.Err(len(c.UserData), MaxUserData)
 	}
 	text := bytes.ReplaceAll(edited.Text(c.UserData), []byte("\r\n"), []byte("\n"))
 	// cloud-init skips white space before the first line, and ignores its case (type_from_starts_with in handlers/__init__.py).
@@ -116,12 +116,11 @@ func (c Config) userData() ([]byte, error) {
 		return text, nil
 	}
 	if !begins(cloudConfig) {
-		return nil, fmt.Errorf("the cloud-init file begins with %.40q, which cloud-init ignores: the first line of a configuration must be %s",
-			first, cloudConfig)
+		return nil, catalog.CloudInitFirstLine.Err(fmt.Sprintf("%.40q", first), cloudConfig)
 	}
 	var keys map[string]any
 	if err := yaml.Unmarshal(text, &keys); err != nil {
-		return nil, fmt.Errorf("the cloud-init file is not valid YAML: %w", err)
+		return nil, catalog.CloudInitNotYaml.Err(err)
 	}
 	return text, nil
 }
@@ -155,24 +154,24 @@ type (
 func (c Config) network(mac string) (*network, error) {
 	if c.Address == "" {
 		if c.Gateway != "" || len(c.DNS) > 0 {
-			return nil, errors.New("a gateway and name servers need an address: add --address, as in 192.0.2.10/24")
+			return nil, catalog.GatewayNeedsAddress.Err()
 		}
 		return nil, nil
 	}
 	address, err := netip.ParsePrefix(strings.TrimSpace(c.Address))
 	if err != nil {
-		return nil, fmt.Errorf("the address %q is not valid: write it with its prefix length, as in 192.0.2.10/24", c.Address)
+		return nil, catalog.GuestAddressInvalid.Err(c.Address)
 	}
 	eth := ethernet{Match: map[string]string{"macaddress": mac}, SetName: "eth0", Addresses: []string{address.String()}}
 	if c.Gateway != "" {
 		gateway, err := netip.ParseAddr(strings.TrimSpace(c.Gateway))
 		switch {
 		case err != nil:
-			return nil, fmt.Errorf("the gateway %q is not an IP address, such as 192.0.2.1", c.Gateway)
+			return nil, catalog.GatewayInvalid.Err(c.Gateway)
 		case gateway == address.Addr():
-			return nil, fmt.Errorf("the gateway %s is the VM's own address", gateway)
+			return nil, catalog.GatewayIsOwnAddress.Err(gateway)
 		case !address.Contains(gateway) && (!address.Addr().Is6() || !gateway.IsLinkLocalUnicast()):
-			return nil, fmt.Errorf("the gateway %s is not in the network %s of the VM", gateway, address.Masked())
+			return nil, catalog.GatewayOutside.Err(gateway, address.Masked())
 		}
 		everything := "0.0.0.0/0"
 		if address.Addr().Is6() {
@@ -184,7 +183,7 @@ func (c Config) network(mac string) (*network, error) {
 	for _, name := range c.DNS {
 		server, err := netip.ParseAddr(strings.TrimSpace(name))
 		if err != nil {
-			return nil, fmt.Errorf("the name server %q is not an IP address, such as 192.0.2.53", name)
+			return nil, catalog.NameServerInvalid.Err(name)
 		}
 		servers = append(servers, server.String())
 	}

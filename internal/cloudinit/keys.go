@@ -2,13 +2,13 @@ package cloudinit
 
 import (
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
 
+	"quorate/internal/catalog"
 	"quorate/internal/edited"
 )
 
@@ -21,7 +21,7 @@ const (
 // keys returns the public keys in OpenSSH's form.
 func (c Config) keys() ([]string, error) {
 	if len(c.Keys) > MaxKeys {
-		return nil, fmt.Errorf("the files with SSH keys have %d bytes; at most %d are allowed", len(c.Keys), MaxKeys)
+		return nil, catalog.SSHKeysTooLarge.Err(len(c.Keys), MaxKeys)
 	}
 	if len(c.Keys) == 0 {
 		return nil, nil
@@ -34,7 +34,7 @@ func (c Config) keys() ([]string, error) {
 func ParseKeys(file []byte) (keys []string, err error) {
 	text := string(edited.Text(file))
 	if strings.Contains(text, "PRIVATE KEY--") || strings.Contains(text, "PRIVATE KEY --") || strings.Contains(text, "PuTTY-User-Key-File") {
-		return nil, errors.New("this is a private SSH key, which must not be shared: specify the public key file, which ends with .pub")
+		return nil, catalog.SSHKeyPrivate.Err()
 	}
 	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
 	for i, line := range lines {
@@ -48,22 +48,22 @@ func ParseKeys(file []byte) (keys []string, err error) {
 		case line == beginKey:
 			end := slices.Index(lines, endKey)
 			if end < 0 {
-				return nil, fmt.Errorf("the SSH key is incomplete: it lacks the line %q", endKey)
+				return nil, catalog.SSHKeyIncomplete.Err(endKey)
 			}
 			if line, err = fromRFC4716(lines[1:end]); err != nil {
-				return nil, fmt.Errorf("the SSH key is damaged: save it again (%w)", err)
+				return nil, catalog.SSHKeyDamaged.Err(err)
 			}
 			lines = lines[end:]
 		case strings.HasPrefix(line, "-----BEGIN") && strings.Contains(line, "PUBLIC KEY"):
-			return nil, errors.New("the public key is in the form PEM: convert it with `ssh-keygen -i -m PKCS8 -f FILE`")
+			return nil, catalog.SSHKeyPem.Err()
 		}
 		if _, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line)); err != nil {
-			return nil, fmt.Errorf("%.40q is not a public SSH key, such as ssh-ed25519 AAAA...: name a file that ends with .pub", line)
+			return nil, catalog.SSHKeyInvalid.Err(fmt.Sprintf("%.40q", line))
 		}
 		keys = append(keys, line)
 	}
 	if len(keys) == 0 {
-		return nil, errors.New("the file for --ssh-key has no key in it")
+		return nil, catalog.SSHKeyFileEmpty.Err()
 	}
 	return keys, nil
 }

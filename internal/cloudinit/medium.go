@@ -11,6 +11,7 @@ import (
 	"github.com/diskfs/go-diskfs/filesystem/iso9660"
 	"go.yaml.in/yaml/v4"
 
+	"quorate/internal/catalog"
 	"quorate/internal/tempdir"
 )
 
@@ -44,15 +45,15 @@ func Read(path string) (Config, error) {
 	}
 	user, err := fs.ReadFile("user-data")
 	if err != nil {
-		return Config{}, fmt.Errorf("%s: %w", path, err)
+		return Config{}, catalog.WithCause.Err(path, err)
 	}
 	text, err := fs.ReadFile("meta-data")
 	if err != nil {
-		return Config{}, fmt.Errorf("%s: %w", path, err)
+		return Config{}, catalog.WithCause.Err(path, err)
 	}
 	var known meta
 	if err := yaml.Unmarshal(text, &known); err != nil {
-		return Config{}, fmt.Errorf("%s: %w", path, err)
+		return Config{}, catalog.WithCause.Err(path, err)
 	}
 	return Config{UserData: user, Keys: []byte(strings.Join(known.Keys, "\n"))}, nil
 }

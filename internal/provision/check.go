@@ -4,6 +4,7 @@ import (
 	"context"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/mutant"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
@@ -48,7 +49,7 @@ func (p *procedure) checkIdentity(ctx context.Context, plan Plan) error {
 		return nil
 	}
 	if other, shared := p.node.SharedWithOthers(vm.Place{Settings: *plan.Identity, Folder: p.target.Folder}, p.Name); other != "" {
-		return rpcerr.Refusedf("%s has %s, which %s has now: %s", plan.Origin, shared, other, plan.IfShared)
+		return rpcerr.Refused(catalog.IdentityTaken.Err(plan.Origin, shared, other, plan.IfShared))
 	}
 	return nil
 }
@@ -61,8 +62,7 @@ func (p *procedure) checkSpace(plan Plan) error {
 	if err != nil || free >= plan.Bytes {
 		return err
 	}
-	return rpcerr.Refusedf("%s has %d MiB of data, and %s has %d MiB free, so nothing was changed: %s",
-		plan.Origin, (plan.Bytes+mebibyte-1)/mebibyte, p.Volume, free/mebibyte, plan.IfFull)
+	return rpcerr.Refused(catalog.VolumeTooFull.Err(plan.Origin, (plan.Bytes+mebibyte-1)/mebibyte, p.Volume, free/mebibyte, plan.IfFull))
 }
 
 // checkpointsIn returns nil for a list that cannot be read. The VM must come back anyway, and its start reports the damage.
@@ -81,8 +81,7 @@ func (p *procedure) checkOrigin(ctx context.Context, checkpoints *pb.Checkpoints
 		return nil
 	}
 	if err := p.node.CheckOrigin(ctx, origin); err != nil {
-		return rpcerr.Refusedf("%s cannot run, so nothing was changed: its disks were not completely copied when it left the cluster, and %w",
-			p.Name, err)
+		return rpcerr.Refused(catalog.IncompleteCopyWithoutSource.Err(p.Name, err))
 	}
 	return nil
 }

@@ -2,10 +2,11 @@ package provision
 
 import (
 	"context"
-	"fmt"
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 )
 
@@ -20,7 +21,11 @@ func Add(ctx context.Context, n Node, r Request, locate func() (volume string, e
 		p.target.Folder = n.Folder(volume, p.Name)
 		p.join(ctx)
 	} else {
-		task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: p.Name, Detail: "to make it highly available"}
+		detail := catalog.TaskToMakeHighlyAvailable.With()
+		task := &pb.TaskBegin{
+			Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: p.Name, Detail: detail.String(),
+			CodedDetail: messagepb.Of(detail),
+		}
 		p.result.NotAdded = n.Claim(ctx, task, func(ctx context.Context) error { return p.addClaimed(ctx, locate) })
 	}
 	p.finish(ctx)
@@ -29,7 +34,7 @@ func Add(ctx context.Context, n Node, r Request, locate func() (volume string, e
 
 func (p *procedure) addClaimed(ctx context.Context, locate func() (volume string, err error)) (err error) {
 	if p.isKnown() { // the claim has waited for another request
-		return rpcerr.Refusedf("%s is already highly available", p.Name)
+		return rpcerr.Refused(catalog.AlreadyHighlyAvailable.Err(p.Name))
 	}
 	if p.Volume, err = locate(); err != nil {
 		return err
@@ -76,7 +81,7 @@ func (p *procedure) join(ctx context.Context) {
 	err := p.node.Adopt(ctx, p.Name)
 	p.adopted = err == nil
 	if err != nil && checkpoints.Fill != nil { // other checkpoints can wait for the VM's next start, which adopts them too
-		p.result.NotHeld = fmt.Errorf("the copy of the disks of %s begins only with its next start: %s", p.Name, Message(err))
+		p.result.NotHeld = catalog.CopyBeginsAtNextStart.Err(p.Name, Message(err))
 	}
 }
 

@@ -2,16 +2,15 @@ package provision
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/mutant"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/resources"
 	"quorate/resources/vm"
 )
@@ -28,7 +27,7 @@ func CheckName(ctx context.Context, n Node, r Request) (Target, error) {
 
 func (p *procedure) checkName(ctx context.Context) error {
 	if err := vm.CheckName(p.Name); err != nil {
-		return rpcerr.Invalidf("%w", err)
+		return rpcerr.Invalid(err)
 	}
 	p.target = Target{Name: p.Name, Volume: p.Volume, Folder: p.node.Folder(p.Volume, p.Name)}
 	if mutant.On("name is not checked") {
@@ -60,7 +59,7 @@ func (p *procedure) checkNameAgain(ctx context.Context) error {
 	volume := ""
 	p.node.View(func(s *pb.State) { volume = s.Groups[p.Name].GetVolume() })
 	if p.target.Replaces && volume != "" && volume != p.Volume {
-		return rpcerr.Refusedf("%s was moved to %s during the restore, and is unchanged: repeat the command", p.Name, volume)
+		return rpcerr.Refused(catalog.MovedDuringRestore.Err(p.Name, volume))
 	}
 	return p.checkName(ctx)
 }
@@ -86,13 +85,13 @@ func (p *procedure) checkEntries(all []Entry) error {
 	for _, e := range all {
 		switch {
 		case e.Volume == p.Volume:
-			err := fmt.Errorf("%w: %s; %s", vm.ErrExists, p.node.Folder(e.Volume, e.Name), p.IfTaken)
+			err := catalog.CauseAndAdvice.Err(vm.ErrExists, p.node.Folder(e.Volume, e.Name), p.IfTaken)
 			if e.IsVM && p.Task.Operation != pb.Operation_OPERATION_RESTORE { // a restore has a better remedy
-				err = fmt.Errorf("%w, or make the existing VM highly available with `clusterctl vm add %s`", err, shell.Quote(e.Name))
+				err = catalog.OrAddExisting.Err(err, e.Name)
 			}
-			return rpcerr.Refusedf("%w", err)
+			return rpcerr.Refused(err)
 		case e.IsVM && p.Replace:
-			return rpcerr.Refusedf("%s is on %s, and is replaced there: leave --to out", e.Name, e.Volume)
+			return rpcerr.Refused(catalog.ReplaceInPlace.Err(e.Name, e.Volume))
 		case e.IsVM:
 			return p.refuseTaken(e.Name)
 		}
@@ -101,7 +100,7 @@ func (p *procedure) checkEntries(all []Entry) error {
 }
 
 func (p *procedure) refuseTaken(name string) error {
-	return rpcerr.Refusedf("there is already a VM %s: %s", name, p.IfTaken)
+	return rpcerr.Refused(catalog.VMNameTaken.Err(name, p.IfTaken))
 }
 
 // withStopped returns a copy of a database in which a VM is off.
@@ -127,22 +126,18 @@ func CheckReplacement(s *pb.State, name, volume string, claimed bool) error {
 	off := g.Desire == pb.Desire_DESIRE_STOPPED && g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE
 	switch {
 	case g.Type != cluster.TypeVM:
-		return rpcerr.Refusedf("%s is a group, not a VM: restore under another name with --as", g.Name)
+		return rpcerr.Refused(catalog.RestoreOverGroup.Err(g.Name))
 	case conflict != nil:
-		return rpcerr.Refusedf("%w", conflict)
+		return rpcerr.Refused(conflict)
 	case !off:
-		return rpcerr.Refusedf("%s is not off: stop it first with `clusterctl vm stop %s`, or restore under another name with --as",
-			g.Name, shell.Quote(g.Name))
+		return rpcerr.Refused(catalog.RestoreOverRunningVM.Err(g.Name))
 	case g.Saved != nil:
-		return rpcerr.Refusedf("%s is saved, and its memory does not fit other disks: discard it with `clusterctl vm discard-state %s`",
-			g.Name, shell.Quote(g.Name))
+		return rpcerr.Refused(catalog.RestoreOverSavedVM.Err(g.Name))
 	case len(g.Checkpoints.GetList()) > 0 || g.Checkpoints.GetRequest() != nil || g.Checkpoints.GetWork() != 0 ||
 		cluster.CheckpointsUnsettled(g):
-		return rpcerr.Refusedf("%s has checkpoints, which do not fit other disks: delete them first (see `clusterctl checkpoint list %s`), "+
-			"or restore under another name with --as", g.Name, shell.Quote(g.Name))
+		return rpcerr.Refused(catalog.RestoreOverCheckpoints.Err(g.Name))
 	case g.Volume != volume:
-		return rpcerr.Refusedf("%s is on %s, and is replaced there: leave --to out, and move it afterwards with `clusterctl vm move-storage`",
-			g.Name, g.Volume)
+		return rpcerr.Refused(catalog.ReplaceOnOtherVolume.Err(g.Name, g.Volume))
 	}
 	return nil
 }

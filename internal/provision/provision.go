@@ -28,7 +28,9 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 	"quorate/internal/mutant"
+	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
 
@@ -38,7 +40,7 @@ type Request struct {
 	Task         *pb.TaskBegin
 	Name, Volume string
 	// IfTaken is the remedy in the refusal of a name that is in use.
-	IfTaken string
+	IfTaken message.Text
 	// Replace allows the VM to take the place of one with its name on its volume.
 	Replace bool
 	// AssumeOff has Check treat the VM that is replaced as off.
@@ -70,16 +72,16 @@ type Source interface {
 // Plan is what the procedure must know of a VM before it is built.
 type Plan struct {
 	// Origin names the source in refusals, as in "the restore point 3 of web".
-	Origin string
+	Origin message.Text
 	// Identity has the UUID, the MAC addresses and the disks of the VM. It is nil if the source generates them.
 	Identity *vm.Settings
 	// IfShared is the remedy if a highly available VM has a part of the identity.
-	IfShared string
+	IfShared message.Text
 	// MayShare accepts that for a VM that neither starts nor replaces another. Such a VM cannot become highly available yet.
 	MayShare bool
 	// Bytes is the least space that the VM needs on its volume; 0 if that is unknown. IfFull is the remedy if that is not free.
 	Bytes  int64
-	IfFull string
+	IfFull message.Text
 	// Existing is the directory that Build only moves, if there is one. Its disks may be incomplete.
 	Existing string
 }
@@ -97,11 +99,11 @@ type Result struct {
 }
 
 // Message returns the text of an error of Result without its code, which would say that nothing has changed.
-func Message(err error) string {
+func Message(err error) message.Text {
 	if coded, is := errors.AsType[*connect.Error](err); is {
-		return coded.Message()
+		return rpcerr.TextOf(coded)
 	}
-	return err.Error()
+	return message.OfError(err)
 }
 
 // Check returns the refusal that Run would get at this moment. It claims and changes nothing.

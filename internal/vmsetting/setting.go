@@ -16,7 +16,9 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"quorate/internal/catalog"
 	"quorate/internal/choice"
+	"quorate/internal/message"
 )
 
 // Kind is the type of a setting's value. It determines how the value is typed, stored and shown.
@@ -121,16 +123,16 @@ func (s Setting) Check(value any) error {
 			return nil
 		}
 		if s.Removable {
-			return fmt.Errorf("%s %d must be between %d and %d, or 0 for none", s.Key, v, s.Min, s.Max)
+			return catalog.SettingRangeOrNone.Err(s.Key, v, s.Min, s.Max)
 		}
-		return fmt.Errorf("%s %d must be between %d and %d", s.Key, v, s.Min, s.Max)
+		return catalog.SettingRange.Err(s.Key, v, s.Min, s.Max)
 	case time.Duration:
 		if !s.allows(int64(v)) {
-			return fmt.Errorf("%s %v must be between %v and %v", s.Key, v, time.Duration(s.Min), time.Duration(s.Max))
+			return catalog.SettingRange.Err(s.Key, v, time.Duration(s.Min), time.Duration(s.Max))
 		}
 	case []string:
 		if !s.allows(int64(len(v))) {
-			return fmt.Errorf("there are %d %s; at most %d are allowed", len(v), s.Key, s.Max)
+			return catalog.SettingTooMany.Err(len(v), s.Key, s.Max)
 		}
 	}
 	return nil
@@ -143,9 +145,9 @@ func (s Setting) allows(n int64) bool {
 func (s Setting) checkText(text string) error {
 	switch {
 	case s.Kind == Word && text != "" && !slices.Contains(s.Words, text):
-		return fmt.Errorf("%s %q must be one of %s", s.Key, text, strings.Join(s.Words, ", "))
+		return catalog.SettingNotAChoice.Err(s.Key, text, message.ListOf(s.Words, ", "))
 	case s.Max > 0 && (int64(len(text)) > s.Max || !utf8.ValidString(text)):
-		return fmt.Errorf("%s has %d bytes; at most %d of UTF-8 are allowed", s.Key, len(text), s.Max)
+		return catalog.SettingTooLong.Err(s.Key, len(text), s.Max)
 	}
 	return nil
 }
@@ -159,7 +161,7 @@ func (s Setting) canonical(value any) (any, error) {
 		}
 		word, err := choice.Of(v, s.Words)
 		if err != nil {
-			return nil, fmt.Errorf("%s %w", s.Key, err)
+			return nil, catalog.KeyWithCause.Err(s.Key, err)
 		}
 		if s.OmitsDefault && word == s.Words[0] {
 			return "", nil

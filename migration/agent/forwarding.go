@@ -2,10 +2,11 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"go.uber.org/zap"
+
+	"quorate/internal/catalog"
 )
 
 // bridged is an optional part of a QEMU whose NICs are ports of bridges.
@@ -56,7 +57,7 @@ func (s *Source) awaitOlderTarget(ctx context.Context, ready time.Time) {
 	if left <= 0 {
 		return
 	}
-	s.note(fmt.Sprintf("waiting %v for STP, since the target's version does not check its bridges", delay))
+	s.note(catalog.WaitingForStp.With(delay))
 	select {
 	case <-ctx.Done():
 	case <-time.After(left):

@@ -194,7 +194,8 @@ func (t *session) qemu() QEMU {
 func (t *session) prepare(ctx context.Context) {
 	q, err := t.c.Prepare(ctx, t.offer)
 	if err != nil {
-		t.tell(migration.PrepareFailed{Reason: err.Error()})
+		reasonText := message.OfError(err)
+		t.tell(migration.PrepareFailed{Reason: reasonText.String(), CodedReason: reasonText})
 		return
 	}
 	t.mu.Lock()
@@ -211,7 +212,8 @@ func (t *session) prepare(ctx context.Context) {
 		err = awaitForwarding(ctx, q, func(reason string) { t.tell(migration.NetworkBlocked{Reason: reason}) })
 	}
 	if err != nil {
-		t.tell(migration.PrepareFailed{Reason: err.Error()})
+		reasonText := message.OfError(err)
+		t.tell(migration.PrepareFailed{Reason: reasonText.String(), CodedReason: reasonText})
 		return
 	}
 	t.tell(migration.Prepared{})

@@ -47,6 +47,8 @@ type SourceConfig struct {
 	Carriage migration.Carriage
 	// Note is called with messages about corrective measures and transfer options; may be nil.
 	Note func(text string)
+	// CodedNote is Note for texts with codes.
+	CodedNote func(message.Text)
 	// TrustQEMU copies the memory of a running VM even if QEMU is known to lose some changes. It is for
 	// measurements.
 	TrustQEMU bool

@@ -57,7 +57,7 @@ func (s *Source) carryOut(ctx context.Context, e migration.SourceEffect) {
 	case migration.SetThrottle:
 		err = s.qmp(ctx, func(m *qmp.Monitor) error { return m.MigrateSetParameters(ctx, throttleParameters(e.Percent)) })
 	case migration.Note:
-		s.note(e.Text)
+		s.note(e.CodedText.Or(e.Text))
 	case migration.ContinueTransfer:
 		err = s.qmp(ctx, func(m *qmp.Monitor) error { return m.MigrateContinue(ctx, qmp.MigrationPreSwitchover) })
 		s.watch.noteCommand()
@@ -223,7 +223,7 @@ func (s *Source) start(ctx context.Context, e migration.StartTransfer) error {
 	}
 	s.relay.wg.Go(func() { s.accept(ctx, l) })
 	if e.Carriage != s.c.Carriage {
-		s.note(fmt.Sprintf("the target supports %v, not %v", e.Carriage, s.c.Carriage))
+		s.note(catalog.CarriageUnsupported.With(e.Carriage, s.c.Carriage))
 	}
 	s.result.Carriage = e.Carriage
 	return s.qmp(ctx, func(m *qmp.Monitor) error {
@@ -246,10 +246,13 @@ func (s *Source) start(ctx context.Context, e migration.StartTransfer) error {
 }
 
 // note reports a message to Note.
-func (s *Source) note(text string) {
-	s.log.Info("migration", zap.String("note", text))
+func (s *Source) note(text message.Text) {
+	s.log.Info("migration", zap.String("note", text.String()))
 	if s.c.Note != nil {
-		s.c.Note(text)
+		s.c.Note(text.String())
+	}
+	if s.c.CodedNote != nil {
+		s.c.CodedNote(text)
 	}
 }
 

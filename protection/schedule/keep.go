@@ -1,12 +1,13 @@
 package schedule
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"quorate/internal/catalog"
 )
 
 // Keep is a retention policy. It keeps the Last restore points, and the newest of each of the given number of
@@ -86,15 +87,14 @@ func ParseKeep(text string) (Keep, error) {
 		})
 		// A number without a unit before another number may be a fraction, or have lost its unit.
 		if i < 0 || m[2] == "" && m[0] == m[1]+" " {
-			return Keep{}, fmt.Errorf("%q is not a retention policy: write it as in 7d,4w,12m, with h for hours, d for days, w for weeks, "+
-				"m for months and y for years", text)
+			return Keep{}, catalog.RetentionInvalid.Err(text)
 		}
 		n, err := strconv.Atoi(m[1])
 		switch {
 		case err != nil || n < 1 || n > maxKept:
-			return Keep{}, fmt.Errorf("%q has the number %s: each is from 1 to %d, and `all` keeps every restore point", text, m[1], maxKept)
+			return Keep{}, catalog.RetentionNumberRange.Err(text, m[1], maxKept)
 		case *rules[i].count != 0:
-			return Keep{}, fmt.Errorf("%q has two numbers with the same unit: leave one out", text)
+			return Keep{}, catalog.RetentionUnitTwice.Err(text)
 		}
 		*rules[i].count, rest = n, rest[len(m[0]):]
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"quorate/internal/catalog"
 	"quorate/internal/quantity"
 )
 
@@ -39,7 +40,7 @@ func ParseEvery(text string) (time.Duration, error) {
 
 func checkEvery(d time.Duration) error {
 	if d < MinEvery || d > MaxEvery || d%time.Minute != 0 {
-		return fmt.Errorf("backups cannot be made every %v: choose whole minutes, from 1 minute to 366 days", d)
+		return catalog.BackupIntervalRange.Err(d)
 	}
 	return nil
 }
@@ -77,7 +78,7 @@ func (p Plan) Check() error {
 		return err
 	}
 	if !p.Window.Always() && p.Every > day && p.Every%day != 0 {
-		return fmt.Errorf("backups every %s do not fit the daily window %s: choose whole days, or less than a day", EveryText(p.Every), p.Window)
+		return catalog.BackupIntervalAndWindow.Err(EveryText(p.Every), p.Window)
 	}
 	return nil
 }

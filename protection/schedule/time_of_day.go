@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"time"
+
+	"quorate/internal/catalog"
 )
 
 var timeOfDayForm = regexp.MustCompile(`^(?:at |в )?` + clockForm + `$`)
@@ -19,7 +21,7 @@ func ParseTimeOfDay(text string) (int, error) {
 			return minute % minutesOfDay, nil
 		}
 	}
-	return 0, fmt.Errorf("%q is not a time of day: write it as in 07:00", text)
+	return 0, catalog.TimeOfDayInvalid.Err(text)
 }
 
 // TimeOfDayText formats minutes since midnight.

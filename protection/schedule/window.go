@@ -9,6 +9,8 @@ import (
 	"unicode"
 
 	"golang.org/x/text/unicode/norm"
+
+	"quorate/internal/catalog"
 )
 
 const minutesOfDay = 24 * 60
@@ -30,7 +32,7 @@ func (w Window) String() string {
 
 func (w Window) check() error {
 	if min(w.From, w.Until) < 0 || max(w.From, w.Until) >= minutesOfDay {
-		return fmt.Errorf("a window from minute %d to minute %d does not lie within a day", w.From, w.Until)
+		return catalog.WindowOutsideDay.Err(w.From, w.Until)
 	}
 	return nil
 }
@@ -62,13 +64,13 @@ func ParseWindow(text string) (Window, error) {
 	if clean == "" || clean == "always" || clean == "none" {
 		return Window{}, nil
 	}
-	no := fmt.Errorf("%q is not a window: write two times of day, as in 22:00-05:00", text)
+	no := catalog.WindowInvalid.Err(text)
 	m := windowForm.FindStringSubmatch(clean)
 	if m == nil {
 		return Window{}, no
 	}
 	if twelve := func(half string) bool { return half == "am" || half == "pm" }; twelve(m[3]) != twelve(m[6]) {
-		return Window{}, fmt.Errorf("%q has am or pm after only one of its times: write it as in 10pm-5am or 22:00-05:00", text)
+		return Window{}, catalog.WindowHalfAmPm.Err(text)
 	}
 	from, fromOK := minuteOf(m[1], m[2], m[3])
 	until, untilOK := minuteOf(m[4], m[5], m[6])
@@ -78,7 +80,7 @@ func ParseWindow(text string) (Window, error) {
 	case from == 0 && until == minutesOfDay:
 		return Window{}, nil
 	case from%minutesOfDay == until%minutesOfDay:
-		return Window{}, fmt.Errorf("the window %q ends when it begins: write two different times, or `always`", text)
+		return Window{}, catalog.WindowEmpty.Err(text)
 	}
 	return Window{from % minutesOfDay, until % minutesOfDay}, nil
 }
@@ -105,7 +107,7 @@ const maxLength = 128
 // dashes, non-breaking spaces and invisible marks.
 func plain(text string) (string, error) {
 	if len(text) > maxLength {
-		return "", fmt.Errorf("a value of %d bytes is too long: the limit is %d", len(text), maxLength)
+		return "", catalog.ValueTooLong.Err(len(text), maxLength)
 	}
 	text = strings.Map(func(r rune) rune {
 		switch {

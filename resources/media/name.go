@@ -1,20 +1,22 @@
 package media
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
+
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // maxName is the longest name of a file, in bytes (NAME_MAX in limits.h).
 const maxName = 255
 
 // ErrBadName means that a name is not allowed for a media file.
-var ErrBadName = errors.New("not a valid name for a media file")
+var ErrBadName = catalog.MediaNameInvalid.Err()
 
 // NameOf derives a media file name from a Linux or Windows path. It trims spaces, line ends and byte-order
 // marks, and composes the letters that macOS stores decomposed (NFC).
@@ -30,26 +32,26 @@ func NameOf(path string) (string, error) {
 // CheckName returns ErrBadName for a name that escapes the directory, is hidden by ls, or is displayed
 // misleadingly by a terminal.
 func CheckName(name string) error {
-	bad := func(why string, args ...any) error {
-		return fmt.Errorf("%q is %w: %s", shortened(name), ErrBadName, fmt.Sprintf(why, args...))
+	bad := func(why message.Text) error {
+		return catalog.MediaNameRefused.Err(shortened(name), ErrBadName, why)
 	}
 	switch {
 	case name == "":
-		return bad("it is empty")
+		return bad(catalog.LabelEmpty.With())
 	case len(name) > maxName:
-		return bad("it has %d bytes; file names can have at most %d, and letters other than English ones need two or more", len(name), maxName)
+		return bad(catalog.FileNameTooLong.With(len(name), maxName))
 	case !utf8.ValidString(name):
-		return bad("it is not UTF-8")
+		return bad(catalog.NotUTF8.With())
 	case strings.ContainsAny(name, `/\`):
-		return bad("it contains a slash")
+		return bad(catalog.NameWithSlash.With())
 	case name[0] == '.':
-		return bad("it begins with a dot, like hidden files")
+		return bad(catalog.NameWithLeadingDot.With())
 	case strings.TrimSpace(name) != name:
-		return bad("it begins or ends with a space")
+		return bad(catalog.NameWithOuterSpace.With())
 	}
 	for _, r := range name {
 		if unicode.IsControl(r) || invisible(r) {
-			return bad("it contains the invisible character %U", r)
+			return bad(catalog.NameWithInvisibleCharacter.With(fmt.Sprintf("%U", r)))
 		}
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/internal/beneath"
+	"quorate/internal/catalog"
 )
 
 // A resumable upload is two hidden files: the data, and a record of how much of it is durable. Nothing is kept in memory, so any
@@ -40,9 +41,9 @@ const (
 
 var (
 	// ErrConflict means that an upload does not have the data that the caller expects, or that another request is using it.
-	ErrConflict = errors.New("another request has changed the upload, or is changing it")
+	ErrConflict = catalog.UploadChanged.Err()
 	// ErrBadChunk means that a chunk or a size is invalid.
-	ErrBadChunk = errors.New("invalid upload")
+	ErrBadChunk = catalog.UploadInvalid.Err()
 )
 
 // Partial is an unfinished resumable upload.
@@ -73,7 +74,7 @@ func (s Store) Resume(user, name string, size int64, replace bool) (Partial, err
 		return Partial{}, err
 	}
 	if size <= 0 {
-		return Partial{}, fmt.Errorf("%w: %s is empty", ErrBadChunk, name)
+		return Partial{}, catalog.UploadEmpty.Err(ErrBadChunk, name)
 	}
 	dir, err := s.open()
 	if err != nil {
@@ -118,7 +119,7 @@ func checkCount(dir *os.File, user, id string) error {
 	if err != nil || len(own) < maxPartials || slices.ContainsFunc(own, func(p Partial) bool { return p.ID == id }) {
 		return err
 	}
-	return fmt.Errorf("%w: you have %d unfinished uploads here, the limit for a user: finish or cancel one of them", ErrBadChunk, maxPartials)
+	return catalog.TooManyUploads.Err(ErrBadChunk, maxPartials)
 }
 
 // checkSpaceForRest checks that the rest of an upload fits beside the rest of the other uploads in progress.
@@ -137,7 +138,7 @@ func checkSpaceForRest(dir *os.File, id string, rest int64) error {
 		return err
 	}
 	if err := checkFreeSpace(dir, rest+others); err != nil {
-		return fmt.Errorf("%w, together with the other unfinished uploads", err)
+		return catalog.WithOtherUploads.Err(err)
 	}
 	return nil
 }
@@ -157,11 +158,11 @@ func (s Store) Append(id string, c Chunk) (Partial, error) {
 	sum := sha256.Sum256(c.Data)
 	switch want := min(ChunkSize, p.Size-p.Received); {
 	case c.Offset != p.Received || !bytes.Equal(c.Digest, p.Digest):
-		return p, fmt.Errorf("%s: %w", p.Name, ErrConflict)
+		return p, catalog.WithCause.Err(p.Name, ErrConflict)
 	case want == 0 || int64(len(c.Data)) != want:
-		return p, fmt.Errorf("%w: the chunk of %s at %d has %d bytes instead of %d", ErrBadChunk, p.Name, c.Offset, len(c.Data), want)
+		return p, catalog.ChunkLengthWrong.Err(ErrBadChunk, p.Name, c.Offset, len(c.Data), want)
 	case !bytes.Equal(c.SHA256, sum[:]):
-		return p, fmt.Errorf("%w: the chunk of %s at %d was damaged during the transfer: its SHA-256 differs", ErrBadChunk, p.Name, c.Offset)
+		return p, catalog.ChunkDamaged.Err(ErrBadChunk, p.Name, c.Offset)
 	}
 	if restarts { // the record must not vouch for data that is being overwritten
 		if err := writeRecord(dir, &p); err != nil {
@@ -190,7 +191,7 @@ func writeChunk(dir, f *os.File, c Chunk) error {
 		err = unix.Fdatasync(int(f.Fd()))
 	}
 	if errors.Is(err, unix.ENOSPC) {
-		return fmt.Errorf("%w in %s: it is full", ErrNoRoom, dir.Name())
+		return catalog.MediaDirectoryFull.Err(ErrNoRoom, dir.Name())
 	}
 	_ = unix.Fadvise(int(f.Fd()), c.Offset, int64(len(buf)), unix.FADV_DONTNEED) // only a hint
 	return err
@@ -207,9 +208,9 @@ func (s Store) Complete(id string, digest []byte, replace bool, mayPublish func(
 	defer f.Close()
 	switch {
 	case p.Received != p.Size:
-		return Medium{}, fmt.Errorf("%w: only %d of the %d bytes of %s were received", ErrBadChunk, p.Received, p.Size, p.Name)
+		return Medium{}, catalog.UploadShort.Err(ErrBadChunk, p.Received, p.Size, p.Name)
 	case !bytes.Equal(digest, p.Digest):
-		return Medium{}, fmt.Errorf("%s: %w", p.Name, ErrConflict)
+		return Medium{}, catalog.WithCause.Err(p.Name, ErrConflict)
 	}
 	if err := errors.Join(noSettings(dir, p.Name), mayPublish(p.Name)); err != nil {
 		return Medium{}, err
@@ -261,7 +262,7 @@ func isID(id string) bool { return len(id) == idLength && strings.Trim(id, "0123
 // openPartial opens the directory, locks the data of an upload, and reads its record.
 func (s Store) openPartial(id string) (dir, f *os.File, p Partial, err error) {
 	if !isID(id) {
-		return nil, nil, p, fmt.Errorf("%w: %q is not the ID of an upload", ErrBadChunk, shortened(id))
+		return nil, nil, p, catalog.UploadIDInvalid.Err(ErrBadChunk, shortened(id))
 	}
 	if dir, err = s.open(); err != nil {
 		return nil, nil, p, err

@@ -22,15 +22,16 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/internal/beneath"
+	"quorate/internal/catalog"
 )
 
 var (
 	// ErrExists means that a media file of that name exists.
-	ErrExists = errors.New("a media file with this name already exists")
+	ErrExists = catalog.MediaExists.Err()
 	// ErrInUse means that a VM or another program has the image open.
-	ErrInUse = errors.New("it is in use: a VM has it in its drive, or another program has it open")
+	ErrInUse = catalog.MediaInUse.Err()
 	// ErrNoRoom means that there is not enough free space for the media file.
-	ErrNoRoom = errors.New("there is not enough space")
+	ErrNoRoom = catalog.NotEnoughSpace.Err()
 )
 
 // Store is the directory.
@@ -149,7 +150,7 @@ func (s Store) Remove(name string) error {
 	}
 	defer held.Close()
 	if err := unix.Unlinkat(int(dir.Fd()), name, 0); err != nil {
-		return fmt.Errorf("remove %s: %w", held.Name(), err)
+		return catalog.RemovalFailed.Err(held.Name(), err)
 	}
 	return dir.Sync()
 }
@@ -161,7 +162,7 @@ func hold(dir *os.File, name string) (*os.File, error) {
 		return nil, err
 	}
 	if err := lock(f); err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: %w", f.Name(), err), f.Close())
+		return nil, errors.Join(catalog.WithCause.Err(f.Name(), err), f.Close())
 	}
 	return f, nil
 }

@@ -15,6 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/internal/beneath"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/trash"
 )
 
@@ -79,7 +81,7 @@ func (s Store) Begin(name string, size int64, replace bool) (*Upload, error) {
 func noSettings(dir *os.File, name string) error {
 	lies, err := beneath.RealPath(dir)
 	if err == nil && name == filepath.Base(lies)+".yaml" {
-		err = fmt.Errorf("%q is %w: in this directory, a file with this name would be treated as the settings of a VM", name, ErrBadName)
+		err = catalog.MediaNameLikeSettings.Err(name, ErrBadName)
 	}
 	return err
 }
@@ -108,7 +110,7 @@ func (u *Upload) replaces() (*os.File, error) {
 	case err != nil:
 		return nil, fmt.Errorf("check %s: %w", u.name, err)
 	case !u.replace || st.Mode&unix.S_IFMT != unix.S_IFREG:
-		return nil, fmt.Errorf("%s/%s: %w", u.dir.Name(), u.name, ErrExists)
+		return nil, catalog.PathWithCause.Err(u.dir.Name(), u.name, ErrExists)
 	}
 	return hold(u.dir, u.name)
 }
@@ -127,11 +129,11 @@ func checkFreeSpace(dir *os.File, size int64) error {
 	if free-kept >= size {
 		return nil
 	}
-	takes := ""
+	takes := message.Text{}
 	if size > 0 {
-		takes = fmt.Sprintf(", and the file needs %d MiB", (size+1<<20-1)>>20)
+		takes = catalog.FileNeedsSpace.With((size + 1<<20 - 1) >> 20)
 	}
-	return fmt.Errorf("%w in %s: %d MiB are free, %d MiB of these are reserved for VMs%s", ErrNoRoom, dir.Name(), free>>20, kept>>20, takes)
+	return catalog.MediaSpaceReserved.Err(ErrNoRoom, dir.Name(), free>>20, kept>>20, takes)
 }
 
 // create creates the file and locks it, so that Clean does not treat it as a leftover. If Clean
@@ -179,7 +181,7 @@ func (u *Upload) flush() error {
 	end := (u.n + alignment - 1) / alignment * alignment
 	clear(u.buf[u.n:end])
 	if _, err := u.f.Write(u.buf[:end]); errors.Is(err, unix.ENOSPC) {
-		return fmt.Errorf("%w in %s: it is full", ErrNoRoom, u.dir.Name())
+		return catalog.MediaDirectoryFull.Err(ErrNoRoom, u.dir.Name())
 	} else if err != nil {
 		return err
 	}
@@ -211,11 +213,11 @@ func (u *Upload) Commit(size int64, sum []byte) error {
 func (u *Upload) finish(size int64, sum []byte) error {
 	switch {
 	case size != u.size:
-		return fmt.Errorf("%s has %d bytes after the transfer, instead of %d", u.name, u.size, size)
+		return catalog.UploadSizeDiffers.Err(u.name, u.size, size)
 	case size == 0:
-		return fmt.Errorf("%s is empty", u.name)
+		return catalog.FileEmpty.Err(u.name)
 	case !bytes.Equal(sum, u.sum.Sum(nil)):
-		return fmt.Errorf("%s was damaged during the transfer: its SHA-256 differs", u.name)
+		return catalog.UploadDamaged.Err(u.name)
 	}
 	if err := u.flush(); err != nil {
 		return err

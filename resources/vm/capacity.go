@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"quorate/internal/catalog"
 	"quorate/internal/vmsetting"
 	"quorate/resources/vm/internal/cpumodel"
 )
@@ -107,21 +108,21 @@ func (s Settings) addedArgs(accel Accel) (a []string) {
 
 // validateCapacity returns the errors in the limits for vCPUs and memory, and in what was added within them.
 func (s Settings) validateCapacity() (faults []error) {
-	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
+	fault := func(err error) { faults = append(faults, err) }
 	if s.MaxCPUs > 0 && s.MaxCPUs < s.CPUs {
-		fault("cpus %d is more than max_cpus %d: raise that too (--max-cpus)", s.CPUs, s.MaxCPUs)
+		fault(catalog.CPUsAboveMaximum.Err(s.CPUs, s.MaxCPUs))
 	}
 	if s.MaxMemoryMiB > 0 && s.MaxMemoryMiB < s.MemoryMiB {
-		fault("memory_mib %d is more than max_memory_mib %d: raise that too (--max-memory)", s.MemoryMiB, s.MaxMemoryMiB)
+		fault(catalog.MemoryAboveMaximum.Err(s.MemoryMiB, s.MaxMemoryMiB))
 	}
 	if len(s.AddedCPUs) > 0 && (s.bootCPUs() < 1 || slices.Min(s.AddedCPUs) < s.bootCPUs() || slices.Max(s.AddedCPUs) >= s.MaxCPUs) {
-		fault("added_cpus %v does not fit cpus and max_cpus: remove it from the settings", s.AddedCPUs)
+		fault(catalog.AddedCPUsUnfit.Err(s.AddedCPUs))
 	}
 	misfit := func(d DIMM) bool {
 		return d.Slot < 0 || d.Slot >= dimmSlots || d.MiB < 1 || d.MiB > vmsetting.MaxMemoryMiB
 	}
 	if len(s.DIMMs) > 0 && (slices.ContainsFunc(s.DIMMs, misfit) || s.bootMemoryMiB() < vmsetting.MinMemoryMiB || !s.hasDIMMSlots()) {
-		fault("dimms does not fit memory_mib and max_memory_mib: remove it from the settings")
+		fault(catalog.DimmsUnfit.Err())
 	}
 	return faults
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/internal/beneath"
+	"quorate/internal/catalog"
 	"quorate/internal/edited"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/swtpm"
@@ -55,23 +56,23 @@ func (s Settings) Seeded() bool { return s.ISO == seedFile || s.Drivers == seedF
 func (c Clone) Make(ctx context.Context) (Settings, error) {
 	old, text, err := c.settings()
 	if err != nil {
-		return Settings{}, fmt.Errorf("%w: %w", ErrSpec, err)
+		return Settings{}, catalog.WithCause.Err(ErrSpec, err)
 	}
 	s, err := parseIn(c.To, text)
 	if err != nil {
-		return Settings{}, fmt.Errorf("%w: %w", ErrSpec, err)
+		return Settings{}, catalog.WithCause.Err(ErrSpec, err)
 	}
 	home, err := NewHome(old, c.From, c.To, 0, false)
 	if err != nil {
-		return Settings{}, fmt.Errorf("%w: %w", ErrSpec, err)
+		return Settings{}, catalog.WithCause.Err(ErrSpec, err)
 	}
 	if c.CheckFiles != nil {
 		if err := c.CheckFiles(c.From, old); err != nil {
-			return Settings{}, fmt.Errorf("%w: %w", ErrSpec, err)
+			return Settings{}, catalog.WithCause.Err(ErrSpec, err)
 		}
 	}
 	if _, err := os.Lstat(c.To); err == nil {
-		return Settings{}, fmt.Errorf("%w: %s; choose another name", ErrExists, c.To)
+		return Settings{}, catalog.DirectoryNameTaken.Err(ErrExists, c.To)
 	}
 	if !c.Frozen {
 		unlock, err := preventStart(c.From, old)
@@ -118,8 +119,7 @@ func (c Clone) settings() (old Settings, text []byte, err error) {
 	}
 	beside := Place{Settings: old, Folder: c.From}.DisksElsewhere()
 	if beside = slices.DeleteFunc(beside, func(path string) bool { return IsAnnexed(c.From, path) }); len(beside) > 0 {
-		return old, nil, fmt.Errorf("%s has a disk outside its directory, %s, which two VMs cannot share: move it into the directory first",
-			old.Name, beside[0])
+		return old, nil, catalog.DiskOutsideNotClonable.Err(old.Name, beside[0])
 	}
 	doc, err := edited.Document(text, Settings{})
 	if err != nil {
@@ -144,7 +144,7 @@ func (c Clone) settings() (old Settings, text []byte, err error) {
 	}
 	switch {
 	case c.Seed != nil && !old.Seeded() && old.ISO != "" && old.Drivers != "":
-		return old, nil, errors.New("both CD drives are in use, and there is no third one for cloud-init")
+		return old, nil, catalog.NoDriveForCloudInit.Err()
 	case c.Seed != nil && !old.Seeded() && old.ISO != "":
 		setField(doc.Content[0], "drivers", seedFile)
 	case c.Seed != nil && !old.Seeded():
@@ -307,7 +307,7 @@ func preventStart(folder string, s Settings) (unlock func(), err error) {
 		}
 		if err == nil && writer.Type != unix.F_UNLCK || slices.Contains([]error{unix.EAGAIN, unix.EACCES}, err) {
 			hostfile.CloseAll(open)
-			return nil, fmt.Errorf("%w: %s", ErrLocked, f.Name())
+			return nil, catalog.WithCause.Err(ErrLocked, f.Name())
 		} else if err != nil { // a file system without locks, on which QEMU does not start either
 			hostfile.CloseAll(open)
 			return nil, fmt.Errorf("vm: lock %s: %w", f.Name(), err)

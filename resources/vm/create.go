@@ -10,18 +10,19 @@ import (
 	"path/filepath"
 	"slices"
 
-	"quorate/internal/beneath"
-	"quorate/resources/vm/qemuimg"
-
 	"github.com/google/uuid"
 	"golang.org/x/sys/unix"
+
+	"quorate/internal/beneath"
+	"quorate/internal/catalog"
+	"quorate/resources/vm/qemuimg"
 )
 
 // ErrExists means that the volume already has a VM or another entry with that name.
-var ErrExists = errors.New("the name is already in use")
+var ErrExists = catalog.NameAlreadyInUse.Err()
 
 // ErrSpec means that a VM cannot be created as specified.
-var ErrSpec = errors.New("the VM cannot be created like this")
+var ErrSpec = catalog.CreationInvalid.Err()
 
 // Spec describes a VM to create.
 type Spec struct {
@@ -110,7 +111,7 @@ func (s Settings) drafted(copied func(done, total int64)) (draft, error) {
 		err = s.Validate()
 	}
 	if err != nil {
-		return draft{}, fmt.Errorf("%w: %w", ErrSpec, err)
+		return draft{}, catalog.WithCause.Err(ErrSpec, err)
 	}
 	return draft{Settings: s, variables: variables, sources: make([]*qemuimg.Source, len(s.Disks)), copied: copied}, nil
 }
@@ -136,13 +137,13 @@ func (s Settings) withMACs() Settings {
 func Create(ctx context.Context, volumeRoot string, spec Spec) (Settings, error) {
 	s := spec.settings()
 	if err := spec.Hardware.AddOtherSettings(&s); err != nil {
-		return Settings{}, fmt.Errorf("%w: %w", ErrSpec, err)
+		return Settings{}, catalog.WithCause.Err(ErrSpec, err)
 	}
 	if spec.Image != "" && spec.DiskSize == 0 {
 		s.Disks[0].Size = diskBlock // the image's size is not known yet
 	}
 	if spec.Seed != nil && spec.ISO != "" && spec.Hardware.Drivers != "" {
-		return Settings{}, fmt.Errorf("%w: both CD drives are in use, and there is no third one for cloud-init", ErrSpec)
+		return Settings{}, catalog.CreationWithoutDrive.Err(ErrSpec)
 	}
 	d, err := s.drafted(spec.Copied)
 	if err != nil {
@@ -152,7 +153,7 @@ func Create(ctx context.Context, volumeRoot string, spec Spec) (Settings, error)
 	d.finish = spec.Finish
 	if spec.ISO != "" {
 		if _, err := os.Stat(spec.ISO); err != nil {
-			return Settings{}, fmt.Errorf("the installation ISO image: %w", err)
+			return Settings{}, catalog.InstallationISOInvalid.Err(err)
 		}
 	}
 	if err := checkNameUnused(volumeRoot, s.Name); err != nil {
@@ -166,7 +167,7 @@ func Create(ctx context.Context, volumeRoot string, spec Spec) (Settings, error)
 		defer src.Close()
 		if spec.CheckImageSize != nil {
 			if err := spec.CheckImageSize(src.Size()); err != nil {
-				return Settings{}, fmt.Errorf("%w: the image %s: %w", ErrSpec, spec.Image, err)
+				return Settings{}, catalog.ImageInvalid.Err(ErrSpec, spec.Image, err)
 			}
 		}
 		d.Disks[0].Size, d.sources[0] = max(d.Disks[0].Size, src.Size()), src
@@ -231,7 +232,7 @@ func ImportEmpty(ctx context.Context, volumeRoot string, s Settings, finish func
 func checkNameUnused(volumeRoot, name string) error {
 	folder := filepath.Join(volumeRoot, name)
 	if _, err := os.Lstat(folder); err == nil {
-		return fmt.Errorf("%w: %s; choose another name", ErrExists, folder)
+		return catalog.DirectoryNameTaken.Err(ErrExists, folder)
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("vm: check the name %s: %w", folder, err)
 	}
@@ -307,13 +308,13 @@ func publish(tmp, folder string) error {
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOSYS) {
 		// A file system without the flag: check, then rename.
 		if _, err := os.Lstat(folder); err == nil {
-			return fmt.Errorf("%w: %s", ErrExists, folder)
+			return catalog.WithCause.Err(ErrExists, folder)
 		}
 		err = unix.Rename(tmp, folder)
 	}
 	switch {
 	case errors.Is(err, unix.EEXIST), errors.Is(err, unix.ENOTEMPTY):
-		return fmt.Errorf("%w: %s", ErrExists, folder)
+		return catalog.WithCause.Err(ErrExists, folder)
 	case err != nil:
 		return fmt.Errorf("vm: rename %s: %w", folder, err)
 	}

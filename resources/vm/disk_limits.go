@@ -2,9 +2,9 @@ package vm
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
+	"quorate/internal/catalog"
 	"quorate/internal/qmp"
 	"quorate/resources/vm/hostfile"
 )
@@ -22,14 +22,13 @@ func (d Disk) limited() bool { return d.MaxIOPS != 0 || d.MaxThroughput != 0 }
 func (s Settings) validateLimits() (faults []error) {
 	for i, d := range s.Disks {
 		if d.MaxIOPS < 0 || d.MaxIOPS > highestIOPS {
-			faults = append(faults, fmt.Errorf("disks[%d].max_iops %d must be between 1 and %d, or 0 for no limit", i, d.MaxIOPS, highestIOPS))
+			faults = append(faults, catalog.IopsRange.Err(i, d.MaxIOPS, highestIOPS))
 		}
 		if n := d.MaxThroughput; n != 0 && (n < lowestThroughput || n > highestThroughput) {
-			faults = append(faults, fmt.Errorf("disks[%d].max_throughput of %d bytes per second must be between 64KiB/s and 1TiB/s, "+
-				"or 0 for no limit", i, n))
+			faults = append(faults, catalog.ThroughputRange.Err(i, n))
 		}
 		if d.limited() && d.bus() == Flash {
-			faults = append(faults, fmt.Errorf("disks[%d] has the variables of the firmware, and cannot have limits", i))
+			faults = append(faults, catalog.LimitsOfFirmwareDisk.Err(i))
 		}
 	}
 	return faults
@@ -44,7 +43,7 @@ func (s Settings) throttle(ctx context.Context, q *qmp.Monitor, i int) error {
 	// Devices without a slot have no ID, so the drive is found by its block node.
 	at := slices.IndexFunc(drives, func(d qmp.Drive) bool { return isNodeOf(d.Medium.Name, s.number(i)) })
 	if at < 0 {
-		return fmt.Errorf("its QEMU does not have %s", s.Disks[i].Path)
+		return catalog.QEMULacksDisk.Err(s.Disks[i].Path)
 	}
 	return q.Throttle(ctx, drives[at].ID, s.Disks[i].MaxIOPS, s.Disks[i].MaxThroughput)
 }

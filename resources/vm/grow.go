@@ -7,11 +7,12 @@ import (
 	"os"
 	"strconv"
 
+	"golang.org/x/sys/unix"
+
+	"quorate/internal/catalog"
 	"quorate/internal/qcow2header"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/qemuimg"
-
-	"golang.org/x/sys/unix"
 )
 
 // ReadSize returns the size of the disk in an image of a format, in bytes.
@@ -21,7 +22,7 @@ func ReadSize(f *os.File, format string) (int64, error) {
 		return 0, err
 	}
 	if !info.Mode().IsRegular() {
-		return 0, errors.New("it is not a regular file, whose size could be read and changed")
+		return 0, catalog.NotARegularFile.Err()
 	}
 	if format == "raw" {
 		return info.Size(), nil
@@ -68,7 +69,7 @@ func (h *Host) Grow(ctx context.Context, folder string, d Disk) error {
 	default:
 		var base layer
 		if base, err = baseOf(allowedFiles{}, qemuimg.SamePath(f)); err == nil && base.path != "" {
-			err = fmt.Errorf("it is based on another image, %s: enlarge it while the VM runs", base.path)
+			err = catalog.BasedOnOtherImage.Err(base.path)
 		}
 		if err == nil {
 			err = qemuimg.Command{

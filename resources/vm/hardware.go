@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/vmsetting"
 	"quorate/internal/vmwords"
 	"quorate/resources"
@@ -162,39 +164,39 @@ func slots(bus string) int {
 
 // validateHardware returns the errors in the settings of the hardware.
 func (s Settings) validateHardware() (faults []error) {
-	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
+	fault := func(err error) { faults = append(faults, err) }
 	buses := append(slices.Clone(DiskBuses), Flash)
 	oneOf := func(key, value string, known []string) {
 		if value != "" && !slices.Contains(known, value) {
-			fault("%s %q must be one of %s", key, value, strings.Join(known, ", "))
+			fault(catalog.SettingNotAChoice.Err(key, value, message.ListOf(known, ", ")))
 		}
 	}
 	if s.GenerationID != "" && !uuidShape.MatchString(s.GenerationID) {
-		fault("generation_id %q must have the form xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx in hexadecimal", s.GenerationID)
+		fault(catalog.GenerationIDInvalid.Err(s.GenerationID))
 	}
 	if s.Revision < 0 || s.Revision > newestRevision {
-		fault("revision %d of the hardware is unknown to this version: remove it from the settings", s.Revision)
+		fault(catalog.RevisionUnknown.Err(s.Revision))
 	}
 	if s.SecureBoot && s.Firmware != UEFI {
-		fault("secure_boot needs firmware: uefi")
+		fault(catalog.SecureBootNeedsFirmware.Err())
 	}
 	if s.variables() >= 0 != (s.Firmware == UEFI) {
-		fault("firmware: uefi needs a disk with the bus flash for its variables, and no other firmware has one")
+		fault(catalog.FlashDiskMismatch.Err())
 	} else if s.variables() == 0 {
-		fault("disks[0] is the boot disk: move the disk with the bus flash to the end")
+		fault(catalog.FlashDiskFirst.Err())
 	}
 	if s.Sockets < 0 || s.Sockets > 0 && s.possibleCPUs()%s.Sockets != 0 {
-		fault("sockets %d must divide the %d vCPUs into equal parts", s.Sockets, s.possibleCPUs())
+		fault(catalog.SocketsUneven.Err(s.Sockets, s.possibleCPUs()))
 	}
 	taken := map[string]bool{}
 	place := func(key, bus string, slot int) {
 		switch at := fmt.Sprint(bus, slot); {
 		case slot < 0 || slot > slots(bus):
-			fault("%s.slot %d must be between 1 and %d", key, slot, slots(bus))
+			fault(catalog.SlotRange.Err(key, slot, slots(bus)))
 		case slot == 0 && bus != VirtIO:
-			fault("%s needs a slot between 1 and %d", key, slots(bus))
+			fault(catalog.SlotMissing.Err(key, slots(bus)))
 		case slot > 0 && taken[at]:
-			fault("%s.slot %d is used twice", key, slot)
+			fault(catalog.SlotUsedTwice.Err(key, slot))
 		default:
 			taken[at] = slot > 0
 		}
@@ -209,7 +211,7 @@ func (s Settings) validateHardware() (faults []error) {
 		oneOf(key+".model", n.Model, CardModels)
 		place(key, VirtIO, n.Slot)
 		if n.VLAN < 0 || n.VLAN > maxVLAN {
-			fault("%s.vlan %d must be between 1 and %d", key, n.VLAN, maxVLAN)
+			fault(catalog.NICVLANRange.Err(key, n.VLAN, maxVLAN))
 		}
 	}
 	return faults

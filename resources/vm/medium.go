@@ -3,16 +3,16 @@ package vm
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"time"
 
-	"quorate/internal/qmp"
-
 	"go.yaml.in/yaml/v4"
 	"golang.org/x/sys/unix"
+
+	"quorate/internal/catalog"
+	"quorate/internal/qmp"
 )
 
 // Timeout and poll interval for the guest's release of an ISO image.
@@ -23,9 +23,9 @@ const (
 
 var (
 	// ErrNoDrive means that a VM was started without a CD drive.
-	ErrNoDrive = errors.New("it has no CD drive yet: stop and start it to add one")
+	ErrNoDrive = catalog.NoCdDriveYet.Err()
 	// ErrMediumInUse means that the guest does not release the ISO image.
-	ErrMediumInUse = errors.New("the guest has locked its CD drive: eject it in the guest, or use --force")
+	ErrMediumInUse = catalog.CdDriveLocked.Err()
 )
 
 // mediumNode matches the name of an ISO image's block node. There are two nodes while one image replaces the
@@ -83,7 +83,7 @@ func (m *Machine) medium(node qmp.BlockNode) (string, error) {
 		return inFolder(m.Folder(), node.File), nil
 	}
 	if !mediumNode.MatchString(node.Name) {
-		return "", fmt.Errorf("QEMU has %q in its drive, which Quorate did not insert", node.Name)
+		return "", catalog.ForeignMedium.Err(node.Name)
 	}
 	path, err := os.Readlink(m.paths.medium(node.Name))
 	if errors.Is(err, os.ErrNotExist) { // the first one

@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"quorate/internal/catalog"
 	"quorate/internal/durable"
 )
 
@@ -19,15 +20,14 @@ import (
 func Rename(folder, to string) error {
 	s, err := Load(folder)
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrSpec, err)
+		return catalog.WithCause.Err(ErrSpec, err)
 	}
 	if _, err := NewHome(s, folder, to, 0, false); err != nil {
-		return fmt.Errorf("%w: %w", ErrSpec, err)
+		return catalog.WithCause.Err(ErrSpec, err)
 	}
 	if inside := slices.DeleteFunc(Place{Settings: s, Folder: folder}.Bases(),
 		func(path string) bool { return !within(folder, path) }); len(inside) > 0 {
-		return fmt.Errorf("%w: a disk of %s is based on %s, and would not find it any more: "+
-			"make the disk independent with `qemu-img rebase -b \"\"`", ErrSpec, s.Name, inside[0])
+		return catalog.RenameBreaksBase.Err(ErrSpec, s.Name, inside[0])
 	}
 	unlock, err := preventStart(folder, s)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"quorate/internal/beneath"
 	"quorate/internal/bounded"
+	"quorate/internal/catalog"
 	"quorate/internal/durable"
 	"quorate/internal/sparse"
 )
@@ -75,7 +76,7 @@ func (r Revival) checkBases(s Settings) error {
 		for n := 0; n < maxLayers && image.path != "" && image.format != "raw" && within(r.From, image.path); n++ {
 			image, _ = baseOf(allowedFiles{}, image.path) // a start reports an image that cannot be read
 			if image.path != "" && within(r.oldFolder(), image.path) {
-				return fmt.Errorf("its disk %s is based on %s, which it would not have any more: restore it as %s", d.Path, image.path, r.Name)
+				return catalog.RevivalBreaksBase.Err(d.Path, image.path, r.Name)
 			}
 		}
 	}
@@ -212,12 +213,12 @@ func CopyDiskInto(ctx context.Context, from, folder, name string) error {
 func StateSettings(path string) (Settings, error) {
 	f, err := openState(path, os.O_RDONLY)
 	if err != nil {
-		return Settings{}, fmt.Errorf("%w: %w", ErrState, err)
+		return Settings{}, catalog.WithCause.Err(ErrState, err)
 	}
 	defer f.Close()
 	head, err := readHeader(f)
 	if err != nil {
-		return Settings{}, fmt.Errorf("%w: %s: %w", ErrState, path, err)
+		return Settings{}, catalog.ThreeParts.Err(ErrState, path, err)
 	}
 	return head.Settings, nil
 }

@@ -9,13 +9,14 @@ import (
 	"strings"
 	"time"
 
+	"go.yaml.in/yaml/v4"
+
 	"quorate/internal/beneath"
 	"quorate/internal/bounded"
+	"quorate/internal/catalog"
 	"quorate/internal/durable"
 	"quorate/internal/edited"
 	"quorate/internal/vmsetting"
-
-	"go.yaml.in/yaml/v4"
 )
 
 // Defaults of a new VM.
@@ -220,7 +221,7 @@ func edit(folder string, change func(fields *yaml.Node)) error {
 		return fmt.Errorf("vm: %w", err)
 	}
 	if text, _, err = Amend(folder, text, change); err != nil {
-		return fmt.Errorf("%s was not changed: %w", file, err)
+		return catalog.FileUnchanged.Err(file, err)
 	}
 	return durable.WriteLike(file, text, info)
 }

@@ -1,15 +1,15 @@
 package vm
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 
 	"go.yaml.in/yaml/v4"
+
+	"quorate/internal/catalog"
 )
 
 // ErrTemplate means that a VM is a template, and does not start.
-var ErrTemplate = errors.New("is a template")
+var ErrTemplate = catalog.IsATemplate.Err()
 
 // SetTemplate durably writes to the settings in folder whether the VM is a template.
 func SetTemplate(folder string, is bool) error {
@@ -23,7 +23,7 @@ func SetTemplate(folder string, is bool) error {
 // Startable returns an ErrTemplate for a VM that is a template.
 func (s Settings) Startable() error {
 	if s.Template {
-		return fmt.Errorf("%s %w, and cannot be started: create a VM from it with `clusterctl vm clone`", s.Name, ErrTemplate)
+		return catalog.TemplateCannotStart.Err(s.Name, ErrTemplate)
 	}
 	return nil
 }

@@ -2,11 +2,11 @@ package vm
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"regexp"
 	"strings"
 
+	"quorate/internal/catalog"
 	"quorate/internal/vmsetting"
 	"quorate/resources"
 )
@@ -24,12 +24,12 @@ var (
 )
 
 // ErrBadName means that a name is not allowed for a VM.
-var ErrBadName = errors.New("cannot be the name of a VM")
+var ErrBadName = catalog.CannotBeVMName.Err()
 
 // CheckName returns an ErrBadName if a name is not allowed for a VM.
 func CheckName(name string) error {
 	if err := resources.CheckLabel(name); err != nil {
-		return fmt.Errorf("%q %w: %w", name, ErrBadName, err)
+		return catalog.ValueWithCauses.Err(name, ErrBadName, err)
 	}
 	return nil
 }
@@ -37,24 +37,24 @@ func CheckName(name string) error {
 // Validate returns all errors in the settings.
 func (s Settings) Validate() error {
 	var faults []error
-	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
+	fault := func(err error) { faults = append(faults, err) }
 	if err := CheckName(s.Name); err != nil {
 		faults = append(faults, err)
 	}
 	if !uuidShape.MatchString(s.UUID) {
-		fault("uuid %q must have the form xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx in lower-case hexadecimal", s.UUID)
+		fault(catalog.UUIDInvalid.Err(s.UUID))
 	}
 	if !typeShape.MatchString(s.MachineType) {
-		fault("machine_type %q is not a machine type of QEMU, such as %s", s.MachineType, DefaultMachineType)
+		fault(catalog.MachineTypeInvalid.Err(s.MachineType, DefaultMachineType))
 	}
 	for setting, value := range vmsetting.In(s) {
 		faults = append(faults, setting.Check(value))
 	}
 	if !modelShape.MatchString(s.CPUModel) {
-		fault("cpu_model %q is not a CPU model, such as %s", s.CPUModel, DefaultCPUModel)
+		fault(catalog.NotACPUModel.Err(s.CPUModel, DefaultCPUModel))
 	}
 	if s.Kernel == "" && s.Initrd+s.Append != "" {
-		fault("initrd and append need a kernel")
+		fault(catalog.InitrdNeedsKernel.Err())
 	}
 	faults = append(faults, s.validateHardware()...)
 	faults = append(faults, s.validateCapacity()...)
@@ -67,10 +67,10 @@ func (s Settings) Validate() error {
 
 func (s Settings) validateDisks() (faults []error) {
 	if len(s.Disks) > maxDisks {
-		faults = append(faults, fmt.Errorf("there are %d disks; at most %d are allowed", len(s.Disks), maxDisks))
+		faults = append(faults, catalog.TooManyDisks.Err(len(s.Disks), maxDisks))
 	}
 	if len(s.Disks) == 0 && s.ISO == "" && s.Kernel == "" {
-		faults = append(faults, errors.New("nothing to boot from: add a disk, an iso or a kernel"))
+		faults = append(faults, catalog.NoBootDevice.Err())
 	}
 	if err := checkOverlays(s.Overlays); err != nil {
 		faults = append(faults, err)
@@ -78,19 +78,19 @@ func (s Settings) validateDisks() (faults []error) {
 	seen := make(map[string]bool)
 	for i, d := range s.Disks {
 		if d.Path == "" || seen[d.Path] {
-			faults = append(faults, fmt.Errorf("disks[%d].path %q is empty or used twice", i, d.Path))
+			faults = append(faults, catalog.DiskPathInvalid.Err(i, d.Path))
 		}
 		seen[d.Path] = true
 		if d.Format != "raw" && d.Format != "qcow2" {
-			faults = append(faults, fmt.Errorf("disks[%d].format %q must be raw or qcow2", i, d.Format))
+			faults = append(faults, catalog.DiskFormatInvalid.Err(i, d.Format))
 		}
 		if d.Size <= 0 {
-			faults = append(faults, fmt.Errorf("disks[%d].size %d is not a valid size in bytes", i, d.Size))
+			faults = append(faults, catalog.DiskSizeInvalid.Err(i, d.Size))
 		}
 	}
 	for _, p := range []string{s.ISO, s.Kernel, s.Initrd, s.Append} {
 		if strings.ContainsRune(p, 0) {
-			faults = append(faults, fmt.Errorf("%q contains a zero byte", p))
+			faults = append(faults, catalog.ZeroByte.Err(p))
 		}
 	}
 	return faults
@@ -98,20 +98,20 @@ func (s Settings) validateDisks() (faults []error) {
 
 func (s Settings) validateNetworks() (faults []error) {
 	if len(s.Networks) > maxNetworks {
-		faults = append(faults, fmt.Errorf("there are %d networks; at most %d are allowed", len(s.Networks), maxNetworks))
+		faults = append(faults, catalog.TooManyNics.Err(len(s.Networks), maxNetworks))
 	}
 	seen := make(map[string]bool)
 	for i, n := range s.Networks {
 		if n.Name == "" {
-			faults = append(faults, fmt.Errorf("networks[%d].name is empty", i))
+			faults = append(faults, catalog.NICWithoutNetwork.Err(i))
 		}
 		mac, err := net.ParseMAC(n.MAC)
 		if err != nil || len(mac) != 6 || mac[0]&1 != 0 {
-			faults = append(faults, fmt.Errorf("networks[%d].mac %q is not a valid MAC address: write it as 52:54:00:12:34:56", i, n.MAC))
+			faults = append(faults, catalog.MACInvalid.Err(i, n.MAC))
 			continue
 		}
 		if seen[mac.String()] {
-			faults = append(faults, fmt.Errorf("networks[%d].mac %s is used twice", i, n.MAC))
+			faults = append(faults, catalog.MACUsedTwice.Err(i, n.MAC))
 		}
 		seen[mac.String()] = true
 	}

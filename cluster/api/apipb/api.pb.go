@@ -6006,8 +6006,9 @@ type BalanceMove struct {
 	To            string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
 	Why           string                 `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`
 	CodedWhy      *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
-	Rule          string                 `protobuf:"bytes,5,opt,name=rule,proto3" json:"rule,omitempty"`              // the rule that caused the move, or empty
-	Refused       string                 `protobuf:"bytes,6,opt,name=refused,proto3" json:"refused,omitempty"`        // why the migration was not started
+	Rule          string                 `protobuf:"bytes,5,opt,name=rule,proto3" json:"rule,omitempty"`       // the rule that caused the move, or empty
+	Refused       string                 `protobuf:"bytes,6,opt,name=refused,proto3" json:"refused,omitempty"` // why the migration was not started
+	CodedRefused  *messagepb.Message     `protobuf:"bytes,3006,opt,name=coded_refused,json=codedRefused,proto3" json:"coded_refused,omitempty"`
 	AtMs          int64                  `protobuf:"varint,7,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"` // the time within a recording
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6090,6 +6091,13 @@ func (x *BalanceMove) GetRefused() string {
 		return x.Refused
 	}
 	return ""
+}
+
+func (x *BalanceMove) GetCodedRefused() *messagepb.Message {
+	if x != nil {
+		return x.CodedRefused
+	}
+	return nil
 }
 
 func (x *BalanceMove) GetAtMs() int64 {
@@ -8977,6 +8985,7 @@ func (x *BackupReportSetRequest) GetCallersTimeZone() string {
 type BackupReportResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Summary       string                 `protobuf:"bytes,1,opt,name=summary,proto3" json:"summary,omitempty"`
+	CodedSummary  *messagepb.Message     `protobuf:"bytes,3001,opt,name=coded_summary,json=codedSummary,proto3" json:"coded_summary,omitempty"`
 	Details       string                 `protobuf:"bytes,2,opt,name=details,proto3" json:"details,omitempty"`    // lines of text
 	Troubled      bool                   `protobuf:"varint,3,opt,name=troubled,proto3" json:"troubled,omitempty"` // a VM lacks a recent or intact restore point
 	Daily         string                 `protobuf:"bytes,4,opt,name=daily,proto3" json:"daily,omitempty"`        // when the report is sent; empty: never
@@ -9021,6 +9030,13 @@ func (x *BackupReportResponse) GetSummary() string {
 		return x.Summary
 	}
 	return ""
+}
+
+func (x *BackupReportResponse) GetCodedSummary() *messagepb.Message {
+	if x != nil {
+		return x.CodedSummary
+	}
+	return nil
 }
 
 func (x *BackupReportResponse) GetDetails() string {
@@ -9146,8 +9162,9 @@ type BackupStanding struct {
 	Point         string                 `protobuf:"bytes,3,opt,name=point,proto3" json:"point,omitempty"` // the latest restore point in any target; empty: none is known
 	Target        string                 `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
 	AtMs          int64                  `protobuf:"varint,5,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	Overdue       string                 `protobuf:"bytes,6,opt,name=overdue,proto3" json:"overdue,omitempty"`                // a schedule that should have made a later restore point by now; empty: none
-	Failed        string                 `protobuf:"bytes,7,opt,name=failed,proto3" json:"failed,omitempty"`                  // why the last job for a target failed, or empty
+	Overdue       string                 `protobuf:"bytes,6,opt,name=overdue,proto3" json:"overdue,omitempty"` // a schedule that should have made a later restore point by now; empty: none
+	Failed        string                 `protobuf:"bytes,7,opt,name=failed,proto3" json:"failed,omitempty"`   // why the last job for a target failed, or empty
+	CodedFailed   *messagepb.Message     `protobuf:"bytes,3007,opt,name=coded_failed,json=codedFailed,proto3" json:"coded_failed,omitempty"`
 	RunsAt        string                 `protobuf:"bytes,1420,opt,name=runs_at,json=runsAt,proto3" json:"runs_at,omitempty"` // the peer that has the VM now; the copy in this cluster is not backed up
 	Unscheduled   string                 `protobuf:"bytes,1421,opt,name=unscheduled,proto3" json:"unscheduled,omitempty"`     // the cluster that has the VM after a site failover and no schedule for it, although its peer has one
 	unknownFields protoimpl.UnknownFields
@@ -9231,6 +9248,13 @@ func (x *BackupStanding) GetFailed() string {
 		return x.Failed
 	}
 	return ""
+}
+
+func (x *BackupStanding) GetCodedFailed() *messagepb.Message {
+	if x != nil {
+		return x.CodedFailed
+	}
+	return nil
 }
 
 func (x *BackupStanding) GetRunsAt() string {
@@ -10162,11 +10186,13 @@ type BackupPointInfo struct {
 	Stored        int64                  `protobuf:"varint,7,opt,name=stored,proto3" json:"stored,omitempty"`          // bytes in the target
 	Consistency   string                 `protobuf:"bytes,8,opt,name=consistency,proto3" json:"consistency,omitempty"` // frozen, crash, off
 	Warning       string                 `protobuf:"bytes,9,opt,name=warning,proto3" json:"warning,omitempty"`
+	CodedWarning  *messagepb.Message     `protobuf:"bytes,3009,opt,name=coded_warning,json=codedWarning,proto3" json:"coded_warning,omitempty"`
 	Schedule      string                 `protobuf:"bytes,10,opt,name=schedule,proto3" json:"schedule,omitempty"` // empty for a manual backup, which no schedule expires
 	Encrypted     bool                   `protobuf:"varint,11,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
 	HeldUntilMs   int64                  `protobuf:"varint,12,opt,name=held_until_ms,json=heldUntilMs,proto3" json:"held_until_ms,omitempty"`
 	VerifiedMs    int64                  `protobuf:"varint,13,opt,name=verified_ms,json=verifiedMs,proto3" json:"verified_ms,omitempty"` // when the restore point was last verified; 0: never
 	Damage        string                 `protobuf:"bytes,14,opt,name=damage,proto3" json:"damage,omitempty"`                            // the damage found by that verification, or empty
+	CodedDamage   *messagepb.Message     `protobuf:"bytes,3014,opt,name=coded_damage,json=codedDamage,proto3" json:"coded_damage,omitempty"`
 	Disks         []*BackupDiskInfo      `protobuf:"bytes,15,rep,name=disks,proto3" json:"disks,omitempty"`
 	Uuid          string                 `protobuf:"bytes,1420,opt,name=uuid,proto3" json:"uuid,omitempty"`           // the VM's UUID; empty: unknown
 	Directory     string                 `protobuf:"bytes,1421,opt,name=directory,proto3" json:"directory,omitempty"` // the VM's directory in the target
@@ -10271,6 +10297,13 @@ func (x *BackupPointInfo) GetWarning() string {
 	return ""
 }
 
+func (x *BackupPointInfo) GetCodedWarning() *messagepb.Message {
+	if x != nil {
+		return x.CodedWarning
+	}
+	return nil
+}
+
 func (x *BackupPointInfo) GetSchedule() string {
 	if x != nil {
 		return x.Schedule
@@ -10304,6 +10337,13 @@ func (x *BackupPointInfo) GetDamage() string {
 		return x.Damage
 	}
 	return ""
+}
+
+func (x *BackupPointInfo) GetCodedDamage() *messagepb.Message {
+	if x != nil {
+		return x.CodedDamage
+	}
+	return nil
 }
 
 func (x *BackupPointInfo) GetDisks() []*BackupDiskInfo {
@@ -13762,6 +13802,7 @@ type PlanResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Items         []*PlanItem            `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
 	Quorum        string                 `protobuf:"bytes,2,opt,name=quorum,proto3" json:"quorum,omitempty"` // the effect on quorum; empty if quorum is kept
+	CodedQuorum   *messagepb.Message     `protobuf:"bytes,3002,opt,name=coded_quorum,json=codedQuorum,proto3" json:"coded_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13808,6 +13849,13 @@ func (x *PlanResponse) GetQuorum() string {
 		return x.Quorum
 	}
 	return ""
+}
+
+func (x *PlanResponse) GetCodedQuorum() *messagepb.Message {
+	if x != nil {
+		return x.CodedQuorum
+	}
+	return nil
 }
 
 type PlanItem struct {
@@ -13993,6 +14041,7 @@ type VirtualNetworkNode struct {
 	Bridge        string                 `protobuf:"bytes,2,opt,name=bridge,proto3" json:"bridge,omitempty"`
 	Own           bool                   `protobuf:"varint,3,opt,name=own,proto3" json:"own,omitempty"`    // the bridge is an override for this node
 	Lacks         string                 `protobuf:"bytes,4,opt,name=lacks,proto3" json:"lacks,omitempty"` // why the network is unavailable or faulty on this node
+	CodedLacks    *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_lacks,json=codedLacks,proto3" json:"coded_lacks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14053,6 +14102,13 @@ func (x *VirtualNetworkNode) GetLacks() string {
 		return x.Lacks
 	}
 	return ""
+}
+
+func (x *VirtualNetworkNode) GetCodedLacks() *messagepb.Message {
+	if x != nil {
+		return x.CodedLacks
+	}
+	return nil
 }
 
 type VirtualNetworkSetRequest struct {
@@ -19104,6 +19160,7 @@ type Vote struct {
 	Vote          bool                   `protobuf:"varint,3,opt,name=vote,proto3" json:"vote,omitempty"`
 	Here          bool                   `protobuf:"varint,4,opt,name=here,proto3" json:"here,omitempty"` // the member is reachable
 	Why           string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`    // why the member has or lacks a vote
+	CodedWhy      *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
 	Site          string                 `protobuf:"bytes,6,opt,name=site,proto3" json:"site,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -19172,6 +19229,13 @@ func (x *Vote) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *Vote) GetCodedWhy() *messagepb.Message {
+	if x != nil {
+		return x.CodedWhy
+	}
+	return nil
 }
 
 func (x *Vote) GetSite() string {
@@ -19890,6 +19954,7 @@ type VolumeUnmapInfo struct {
 	SweptPercent  uint32                 `protobuf:"varint,3,opt,name=swept_percent,json=sweptPercent,proto3" json:"swept_percent,omitempty"` // the progress of the coordinator's first pass over all free space
 	Withheld      int64                  `protobuf:"varint,4,opt,name=withheld,proto3" json:"withheld,omitempty"`                             // free bytes that files cannot use, because an UNMAP of a failed coordinator may still arrive
 	Fault         string                 `protobuf:"bytes,5,opt,name=fault,proto3" json:"fault,omitempty"`                                    // why the last attempt failed
+	CodedFault    *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19957,6 +20022,13 @@ func (x *VolumeUnmapInfo) GetFault() string {
 		return x.Fault
 	}
 	return ""
+}
+
+func (x *VolumeUnmapInfo) GetCodedFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedFault
+	}
+	return nil
 }
 
 type VolumeOnNode struct {
@@ -21156,6 +21228,7 @@ type ResourceSetResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         *GroupInfo             `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Notes         []string               `protobuf:"bytes,360,rep,name=notes,proto3" json:"notes,omitempty"` // checks that could not be made, and on which nodes
+	CodedNotes    []*messagepb.Message   `protobuf:"bytes,3360,rep,name=coded_notes,json=codedNotes,proto3" json:"coded_notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21200,6 +21273,13 @@ func (x *ResourceSetResponse) GetGroup() *GroupInfo {
 func (x *ResourceSetResponse) GetNotes() []string {
 	if x != nil {
 		return x.Notes
+	}
+	return nil
+}
+
+func (x *ResourceSetResponse) GetCodedNotes() []*messagepb.Message {
+	if x != nil {
+		return x.CodedNotes
 	}
 	return nil
 }
@@ -27630,6 +27710,7 @@ func (x *ReplicaTestRequest) GetStart() *EarlyStart {
 type ReplicaUpdate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Step          string                 `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
+	CodedStep     *messagepb.Message     `protobuf:"bytes,3001,opt,name=coded_step,json=codedStep,proto3" json:"coded_step,omitempty"`
 	Copied        int64                  `protobuf:"varint,2,opt,name=copied,proto3" json:"copied,omitempty"`
 	Total         int64                  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
 	Done          bool                   `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
@@ -27675,6 +27756,13 @@ func (x *ReplicaUpdate) GetStep() string {
 		return x.Step
 	}
 	return ""
+}
+
+func (x *ReplicaUpdate) GetCodedStep() *messagepb.Message {
+	if x != nil {
+		return x.CodedStep
+	}
+	return nil
 }
 
 func (x *ReplicaUpdate) GetCopied() int64 {
@@ -31952,6 +32040,7 @@ type MigrationFinding struct {
 	Severity      string                 `protobuf:"bytes,1,opt,name=severity,proto3" json:"severity,omitempty"` // error, warning
 	What          string                 `protobuf:"bytes,2,opt,name=what,proto3" json:"what,omitempty"`         // processor, memory, volume, network, qemu, machine, path
 	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	CodedText     *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_text,json=codedText,proto3" json:"coded_text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -32005,6 +32094,13 @@ func (x *MigrationFinding) GetText() string {
 		return x.Text
 	}
 	return ""
+}
+
+func (x *MigrationFinding) GetCodedText() *messagepb.Message {
+	if x != nil {
+		return x.CodedText
+	}
+	return nil
 }
 
 type MigrationListRequest struct {
@@ -32370,8 +32466,9 @@ type MigrationUpdate struct {
 	Waits         string                 `protobuf:"bytes,18,opt,name=waits,proto3" json:"waits,omitempty"` // why the migration is queued
 	CodedWaits    *messagepb.Message     `protobuf:"bytes,3018,opt,name=coded_waits,json=codedWaits,proto3" json:"coded_waits,omitempty"`
 	Carriage      string                 `protobuf:"bytes,19,opt,name=carriage,proto3" json:"carriage,omitempty"` // the transfer settings
-	Network       string                 `protobuf:"bytes,20,opt,name=network,proto3" json:"network,omitempty"`   // the network in use
-	Note          string                 `protobuf:"bytes,21,opt,name=note,proto3" json:"note,omitempty"`         // the last measure taken to make the copy converge
+	CodedCarriage *messagepb.Message     `protobuf:"bytes,3019,opt,name=coded_carriage,json=codedCarriage,proto3" json:"coded_carriage,omitempty"`
+	Network       string                 `protobuf:"bytes,20,opt,name=network,proto3" json:"network,omitempty"` // the network in use
+	Note          string                 `protobuf:"bytes,21,opt,name=note,proto3" json:"note,omitempty"`       // the last measure taken to make the copy converge
 	CodedNote     *messagepb.Message     `protobuf:"bytes,3021,opt,name=coded_note,json=codedNote,proto3" json:"coded_note,omitempty"`
 	PauseLimitMs  int64                  `protobuf:"varint,22,opt,name=pause_limit_ms,json=pauseLimitMs,proto3" json:"pause_limit_ms,omitempty"` // the pause that is allowed
 	Priority      uint32                 `protobuf:"varint,23,opt,name=priority,proto3" json:"priority,omitempty"`
@@ -32555,6 +32652,13 @@ func (x *MigrationUpdate) GetCarriage() string {
 		return x.Carriage
 	}
 	return ""
+}
+
+func (x *MigrationUpdate) GetCodedCarriage() *messagepb.Message {
+	if x != nil {
+		return x.CodedCarriage
+	}
+	return nil
 }
 
 func (x *MigrationUpdate) GetNetwork() string {
@@ -33389,7 +33493,9 @@ type TrashRestoreResponse struct {
 	NewIdentity   bool                   `protobuf:"varint,4,opt,name=new_identity,json=newIdentity,proto3" json:"new_identity,omitempty"` // the VM got a new UUID and new MAC addresses, because another VM has the old ones
 	Trash         string                 `protobuf:"bytes,5,opt,name=trash,proto3" json:"trash,omitempty"`                                 // the trash entry that holds the replaced data; empty: none
 	Warnings      []string               `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`                           // the settings that were not restored
-	NotKept       string                 `protobuf:"bytes,7,opt,name=not_kept,json=notKept,proto3" json:"not_kept,omitempty"`              // with check: why the trash would not keep the replaced data
+	CodedWarnings []*messagepb.Message   `protobuf:"bytes,3006,rep,name=coded_warnings,json=codedWarnings,proto3" json:"coded_warnings,omitempty"`
+	NotKept       string                 `protobuf:"bytes,7,opt,name=not_kept,json=notKept,proto3" json:"not_kept,omitempty"` // with check: why the trash would not keep the replaced data
+	CodedNotKept  *messagepb.Message     `protobuf:"bytes,3007,opt,name=coded_not_kept,json=codedNotKept,proto3" json:"coded_not_kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -33466,11 +33572,25 @@ func (x *TrashRestoreResponse) GetWarnings() []string {
 	return nil
 }
 
+func (x *TrashRestoreResponse) GetCodedWarnings() []*messagepb.Message {
+	if x != nil {
+		return x.CodedWarnings
+	}
+	return nil
+}
+
 func (x *TrashRestoreResponse) GetNotKept() string {
 	if x != nil {
 		return x.NotKept
 	}
 	return ""
+}
+
+func (x *TrashRestoreResponse) GetCodedNotKept() *messagepb.Message {
+	if x != nil {
+		return x.CodedNotKept
+	}
+	return nil
 }
 
 type TrashEmptyRequest struct {
@@ -34203,7 +34323,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x11BalanceRunRequest\x12\x14\n" +
 	"\x05apply\x18\x01 \x01(\bR\x05apply\"G\n" +
 	"\x12BalanceRunResponse\x121\n" +
-	"\x05moves\x18\x01 \x03(\v2\x1b.quorate.api.v1.BalanceMoveR\x05moves\"\xfc\x01\n" +
+	"\x05moves\x18\x01 \x03(\v2\x1b.quorate.api.v1.BalanceMoveR\x05moves\"\xb4\x02\n" +
 	"\vBalanceMove\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
@@ -34211,7 +34331,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x03why\x18\x04 \x01(\tR\x03why\x12.\n" +
 	"\tcoded_why\x18\xbc\x17 \x01(\v2\x10.quorate.MessageR\bcodedWhy\x12\x12\n" +
 	"\x04rule\x18\x05 \x01(\tR\x04rule\x12\x18\n" +
-	"\arefused\x18\x06 \x01(\tR\arefused\x12\x13\n" +
+	"\arefused\x18\x06 \x01(\tR\arefused\x126\n" +
+	"\rcoded_refused\x18\xbe\x17 \x01(\v2\x10.quorate.MessageR\fcodedRefused\x12\x13\n" +
 	"\x05at_ms\x18\a \x01(\x03R\x04atMs:.ҵ\x18*at_ms? vm=group from to why rule? refused?\"z\n" +
 	"\x12BalanceTestRequest\x12%\n" +
 	"\trecording\x18\x01 \x01(\fB\a\xa8\xb6\x18\x80\x80\x80 R\trecording\x12=\n" +
@@ -34464,9 +34585,10 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x16BackupReportSetRequest\x12\x1b\n" +
 	"\x05daily\x18\x01 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x05daily\x12\"\n" +
 	"\ttime_zone\x18\x02 \x01(\tB\x05\xa8\xb6\x18\x80\bR\btimeZone\x121\n" +
-	"\x11callers_time_zone\x18\x03 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x0fcallersTimeZone\"\xb9\x01\n" +
+	"\x11callers_time_zone\x18\x03 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x0fcallersTimeZone\"\xf1\x01\n" +
 	"\x14BackupReportResponse\x12\x18\n" +
-	"\asummary\x18\x01 \x01(\tR\asummary\x12\x18\n" +
+	"\asummary\x18\x01 \x01(\tR\asummary\x126\n" +
+	"\rcoded_summary\x18\xb9\x17 \x01(\v2\x10.quorate.MessageR\fcodedSummary\x12\x18\n" +
 	"\adetails\x18\x02 \x01(\tR\adetails\x12\x1a\n" +
 	"\btroubled\x18\x03 \x01(\bR\btroubled\x12\x14\n" +
 	"\x05daily\x18\x04 \x01(\tR\x05daily\x12\x1b\n" +
@@ -34477,7 +34599,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x1bBackupScheduleRemoveRequest\x12\x1e\n" +
 	"\x04name\x18\x01 \x01(\tB\n" +
 	"\x80\xb5\x18\xfd\a\xa8\xb6\x18\x80\bR\x04name\"\x1e\n" +
-	"\x1cBackupScheduleRemoveResponse\"\xfa\x01\n" +
+	"\x1cBackupScheduleRemoveResponse\"\xb0\x02\n" +
 	"\x0eBackupStanding\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x1c\n" +
 	"\tschedules\x18\x02 \x03(\tR\tschedules\x12\x14\n" +
@@ -34485,7 +34607,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06target\x18\x04 \x01(\tR\x06target\x12\x13\n" +
 	"\x05at_ms\x18\x05 \x01(\x03R\x04atMs\x12\x18\n" +
 	"\aoverdue\x18\x06 \x01(\tR\aoverdue\x12\x16\n" +
-	"\x06failed\x18\a \x01(\tR\x06failed\x12\x18\n" +
+	"\x06failed\x18\a \x01(\tR\x06failed\x124\n" +
+	"\fcoded_failed\x18\xbf\x17 \x01(\v2\x10.quorate.MessageR\vcodedFailed\x12\x18\n" +
 	"\aruns_at\x18\x8c\v \x01(\tR\x06runsAt\x12!\n" +
 	"\vunscheduled\x18\x8d\v \x01(\tR\vunscheduled\"\x15\n" +
 	"\x13BackupStatusRequest\"R\n" +
@@ -34553,7 +34676,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\tcancelled\x18\x01 \x01(\rR\tcancelled\"\x17\n" +
 	"\x15BackupProgressRequest\"K\n" +
 	"\x16BackupProgressResponse\x121\n" +
-	"\x04jobs\x18\x01 \x03(\v2\x1d.quorate.api.v1.BackupJobInfoR\x04jobs\"\xf4\x04\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x1d.quorate.api.v1.BackupJobInfoR\x04jobs\"\xe2\x05\n" +
 	"\x0fBackupPointInfo\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -34563,7 +34686,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04size\x18\x06 \x01(\x03R\x04size\x12\x16\n" +
 	"\x06stored\x18\a \x01(\x03R\x06stored\x12 \n" +
 	"\vconsistency\x18\b \x01(\tR\vconsistency\x12\x18\n" +
-	"\awarning\x18\t \x01(\tR\awarning\x12\x1a\n" +
+	"\awarning\x18\t \x01(\tR\awarning\x126\n" +
+	"\rcoded_warning\x18\xc1\x17 \x01(\v2\x10.quorate.MessageR\fcodedWarning\x12\x1a\n" +
 	"\bschedule\x18\n" +
 	" \x01(\tR\bschedule\x12\x1c\n" +
 	"\tencrypted\x18\v \x01(\bR\tencrypted\x12\"\n" +
@@ -34571,6 +34695,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\vverified_ms\x18\r \x01(\x03R\n" +
 	"verifiedMs\x12\x16\n" +
 	"\x06damage\x18\x0e \x01(\tR\x06damage\x124\n" +
+	"\fcoded_damage\x18\xc6\x17 \x01(\v2\x10.quorate.MessageR\vcodedDamage\x124\n" +
 	"\x05disks\x18\x0f \x03(\v2\x1e.quorate.api.v1.BackupDiskInfoR\x05disks\x12\x13\n" +
 	"\x04uuid\x18\x8c\v \x01(\tR\x04uuid\x12\x1d\n" +
 	"\tdirectory\x18\x8d\v \x01(\tR\tdirectory\x12\x1b\n" +
@@ -34852,10 +34977,11 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12.\n" +
 	"\tcoded_why\x18\xba\x17 \x01(\v2\x10.quorate.MessageR\bcodedWhy\"1\n" +
 	"\vPlanRequest\x12\"\n" +
-	"\x04lost\x18\x01 \x03(\tB\x0e\x80\xb5\x18\x02\xa8\xb6\x18\x80\b\xb0\xb6\x18\xe8\aR\x04lost\"V\n" +
+	"\x04lost\x18\x01 \x03(\tB\x0e\x80\xb5\x18\x02\xa8\xb6\x18\x80\b\xb0\xb6\x18\xe8\aR\x04lost\"\x8c\x01\n" +
 	"\fPlanResponse\x12.\n" +
 	"\x05items\x18\x01 \x03(\v2\x18.quorate.api.v1.PlanItemR\x05items\x12\x16\n" +
-	"\x06quorum\x18\x02 \x01(\tR\x06quorum\"\xaa\x01\n" +
+	"\x06quorum\x18\x02 \x01(\tR\x06quorum\x124\n" +
+	"\fcoded_quorum\x18\xba\x17 \x01(\v2\x10.quorate.MessageR\vcodedQuorum\"\xaa\x01\n" +
 	"\bPlanItem\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
@@ -34870,12 +34996,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05nodes\x18\x03 \x03(\v2\".quorate.api.v1.VirtualNetworkNodeR\x05nodes\x12\x1a\n" +
 	"\bmachines\x18\x04 \x03(\tR\bmachines\x12\x12\n" +
 	"\x04vlan\x18\x05 \x01(\rR\x04vlan\x12\x14\n" +
-	"\x05trunk\x18\x06 \x01(\tR\x05trunk\"h\n" +
+	"\x05trunk\x18\x06 \x01(\tR\x05trunk\"\x9c\x01\n" +
 	"\x12VirtualNetworkNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06bridge\x18\x02 \x01(\tR\x06bridge\x12\x10\n" +
 	"\x03own\x18\x03 \x01(\bR\x03own\x12\x14\n" +
-	"\x05lacks\x18\x04 \x01(\tR\x05lacks\"\xde\x02\n" +
+	"\x05lacks\x18\x04 \x01(\tR\x05lacks\x122\n" +
+	"\vcoded_lacks\x18\xbc\x17 \x01(\v2\x10.quorate.MessageR\n" +
+	"codedLacks\"\xde\x02\n" +
 	"\x18VirtualNetworkSetRequest\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\a\xa8\xb6\x18\x80\bR\x04name\x12\x10\n" +
 	"\x03add\x18\x02 \x01(\bR\x03add\x12\"\n" +
@@ -35247,13 +35375,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\bsurvives\x18\b \x01(\x05R\bsurvives\x12\x16\n" +
 	"\x06leader\x18\t \x01(\tR\x06leader\x12*\n" +
 	"\x05votes\x18\x1e \x03(\v2\x14.quorate.api.v1.VoteR\x05votes\x12!\n" +
-	"\fnot_survived\x18\x1f \x03(\tR\vnotSurvived:Tҵ\x18$mode have needed total state witnessڵ\x18(* why survives leader not_survived votes\"\x82\x01\n" +
+	"\fnot_survived\x18\x1f \x03(\tR\vnotSurvived:Tҵ\x18$mode have needed total state witnessڵ\x18(* why survives leader not_survived votes\"\xb2\x01\n" +
 	"\x04Vote\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\awitness\x18\x02 \x01(\bR\awitness\x12\x12\n" +
 	"\x04vote\x18\x03 \x01(\bR\x04vote\x12\x12\n" +
 	"\x04here\x18\x04 \x01(\bR\x04here\x12\x10\n" +
-	"\x03why\x18\x05 \x01(\tR\x03why\x12\x12\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\x12.\n" +
+	"\tcoded_why\x18\xbd\x17 \x01(\v2\x10.quorate.MessageR\bcodedWhy\x12\x12\n" +
 	"\x04site\x18\x06 \x01(\tR\x04site\"]\n" +
 	"\aWitness\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x14\n" +
@@ -35332,13 +35461,15 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04free\x18\x8e\x01 \x01(\x03R\x04free\x12\x18\n" +
 	"\awarn_at\x18\x8f\x01 \x03(\rR\x06warnAt\x12\x1d\n" +
 	"\tdirectory\x18\x90\x01 \x01(\tR\tdirectory\x126\n" +
-	"\x05unmap\x18\xfa\v \x01(\v2\x1f.quorate.api.v1.VolumeUnmapInfoR\x05unmap:_ҵ\x18%name path coordinator state size usedڵ\x182* disk directory epoch held free warn_at on unmap?\"\x9a\x01\n" +
+	"\x05unmap\x18\xfa\v \x01(\v2\x1f.quorate.api.v1.VolumeUnmapInfoR\x05unmap:_ҵ\x18%name path coordinator state size usedڵ\x182* disk directory epoch held free warn_at on unmap?\"\xce\x01\n" +
 	"\x0fVolumeUnmapInfo\x12\x12\n" +
 	"\x04rate\x18\x01 \x01(\x03R\x04rate\x12\x1c\n" +
 	"\tfenceable\x18\x02 \x01(\bR\tfenceable\x12#\n" +
 	"\rswept_percent\x18\x03 \x01(\rR\fsweptPercent\x12\x1a\n" +
 	"\bwithheld\x18\x04 \x01(\x03R\bwithheld\x12\x14\n" +
-	"\x05fault\x18\x05 \x01(\tR\x05fault\"\xec\x02\n" +
+	"\x05fault\x18\x05 \x01(\tR\x05fault\x122\n" +
+	"\vcoded_fault\x18\xbd\x17 \x01(\v2\x10.quorate.MessageR\n" +
+	"codedFault\"\xec\x02\n" +
 	"\fVolumeOnNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -35469,10 +35600,12 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x11_restart_delay_msB\b\n" +
 	"\x06_stays\")\n" +
 	"\x05Needs\x12 \n" +
-	"\x03all\x18\x01 \x03(\tB\x0e\x80\xb5\x18\x04\xa8\xb6\x18\x80\b\xb0\xb6\x18\xe8\aR\x03all\"]\n" +
+	"\x03all\x18\x01 \x03(\tB\x0e\x80\xb5\x18\x04\xa8\xb6\x18\x80\b\xb0\xb6\x18\xe8\aR\x03all\"\x91\x01\n" +
 	"\x13ResourceSetResponse\x12/\n" +
 	"\x05group\x18\x01 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\x12\x15\n" +
-	"\x05notes\x18\xe8\x02 \x03(\tR\x05notes\"W\n" +
+	"\x05notes\x18\xe8\x02 \x03(\tR\x05notes\x122\n" +
+	"\vcoded_notes\x18\xa0\x1a \x03(\v2\x10.quorate.MessageR\n" +
+	"codedNotes\"W\n" +
 	"\x15ResourceRemoveRequest\x12\x1f\n" +
 	"\x05group\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x05group\x12\x1d\n" +
 	"\x04name\x18\x02 \x01(\tB\t\x80\xb5\x18\x04\xa8\xb6\x18\x80\bR\x04name\"\x18\n" +
@@ -35992,9 +36125,11 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05point\x18\x02 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x05point\x12$\n" +
 	"\bnew_name\x18\x03 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\anewName\x12#\n" +
 	"\anetwork\x18\x04 \x01(\tB\t\x80\xb5\x18\a\xa8\xb6\x18\x80\bR\anetwork\x121\n" +
-	"\x05start\x18\xec\x0e \x01(\v2\x1a.quorate.api.v1.EarlyStartR\x05start\"\xa0\x02\n" +
+	"\x05start\x18\xec\x0e \x01(\v2\x1a.quorate.api.v1.EarlyStartR\x05start\"\xd2\x02\n" +
 	"\rReplicaUpdate\x12\x12\n" +
-	"\x04step\x18\x01 \x01(\tR\x04step\x12\x16\n" +
+	"\x04step\x18\x01 \x01(\tR\x04step\x120\n" +
+	"\n" +
+	"coded_step\x18\xb9\x17 \x01(\v2\x10.quorate.MessageR\tcodedStep\x12\x16\n" +
 	"\x06copied\x18\x02 \x01(\x03R\x06copied\x12\x14\n" +
 	"\x05total\x18\x03 \x01(\x03R\x05total\x12\x12\n" +
 	"\x04done\x18\x04 \x01(\bR\x04done\x12\x18\n" +
@@ -36381,11 +36516,13 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\vexpected_ms\x18\n" +
 	" \x01(\x03R\n" +
 	"expectedMs\x12*\n" +
-	"\x11expected_pause_ms\x18\v \x01(\x03R\x0fexpectedPauseMs\"V\n" +
+	"\x11expected_pause_ms\x18\v \x01(\x03R\x0fexpectedPauseMs\"\x88\x01\n" +
 	"\x10MigrationFinding\x12\x1a\n" +
 	"\bseverity\x18\x01 \x01(\tR\bseverity\x12\x12\n" +
 	"\x04what\x18\x02 \x01(\tR\x04what\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\x16\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x120\n" +
+	"\n" +
+	"coded_text\x18\xbb\x17 \x01(\v2\x10.quorate.MessageR\tcodedText\"\x16\n" +
 	"\x14MigrationListRequest\"N\n" +
 	"\x15MigrationListResponse\x125\n" +
 	"\x05moves\x18\x01 \x03(\v2\x1f.quorate.api.v1.MigrationUpdateR\x05moves\"3\n" +
@@ -36406,7 +36543,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x03_inB\x11\n" +
 	"\x0f_node_bandwidth\"U\n" +
 	"\x14MigrationSetResponse\x12=\n" +
-	"\bsettings\x18\x01 \x01(\v2!.quorate.api.v1.MigrationSettingsR\bsettings\"\xad\a\n" +
+	"\bsettings\x18\x01 \x01(\v2!.quorate.api.v1.MigrationSettingsR\bsettings\"\xe7\a\n" +
 	"\x0fMigrationUpdate\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x0e\n" +
 	"\x02vm\x18\x02 \x01(\tR\x02vm\x12\x12\n" +
@@ -36432,7 +36569,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05waits\x18\x12 \x01(\tR\x05waits\x122\n" +
 	"\vcoded_waits\x18\xca\x17 \x01(\v2\x10.quorate.MessageR\n" +
 	"codedWaits\x12\x1a\n" +
-	"\bcarriage\x18\x13 \x01(\tR\bcarriage\x12\x18\n" +
+	"\bcarriage\x18\x13 \x01(\tR\bcarriage\x128\n" +
+	"\x0ecoded_carriage\x18\xcb\x17 \x01(\v2\x10.quorate.MessageR\rcodedCarriage\x12\x18\n" +
 	"\anetwork\x18\x14 \x01(\tR\anetwork\x12\x12\n" +
 	"\x04note\x18\x15 \x01(\tR\x04note\x120\n" +
 	"\n" +
@@ -36508,15 +36646,17 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\bnew_name\x18\x03 \x01(\tB\x05\xa8\xb6\x18\x80\bR\anewName\x12\x18\n" +
 	"\areplace\x18\x04 \x01(\bR\areplace\x12\x14\n" +
 	"\x05check\x18\x05 \x01(\bR\x05check\x121\n" +
-	"\x05place\x18\xd0\x0f \x01(\v2\x1a.quorate.api.v1.StartPlaceR\x05place\"\x9e\x02\n" +
+	"\x05place\x18\xd0\x0f \x01(\v2\x1a.quorate.api.v1.StartPlaceR\x05place\"\x91\x03\n" +
 	"\x14TrashRestoreResponse\x120\n" +
 	"\x05entry\x18\x01 \x01(\v2\x1a.quorate.api.v1.TrashEntryR\x05entry\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
 	"\breplaces\x18\x03 \x01(\bR\breplaces\x12!\n" +
 	"\fnew_identity\x18\x04 \x01(\bR\vnewIdentity\x12\x14\n" +
 	"\x05trash\x18\x05 \x01(\tR\x05trash\x12\x1a\n" +
-	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x12\x19\n" +
-	"\bnot_kept\x18\a \x01(\tR\anotKept:4ҵ\x180entry name replaces new_identity trash? warnings\"]\n" +
+	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x128\n" +
+	"\x0ecoded_warnings\x18\xbe\x17 \x03(\v2\x10.quorate.MessageR\rcodedWarnings\x12\x19\n" +
+	"\bnot_kept\x18\a \x01(\tR\anotKept\x127\n" +
+	"\x0ecoded_not_kept\x18\xbf\x17 \x01(\v2\x10.quorate.MessageR\fcodedNotKept:4ҵ\x180entry name replaces new_identity trash? warnings\"]\n" +
 	"\x11TrashEmptyRequest\x12%\n" +
 	"\aentries\x18\x01 \x03(\tB\v\xa8\xb6\x18\x80\b\xb0\xb6\x18\xa0\x9c\x01R\aentries\x12!\n" +
 	"\x06volume\x18\x02 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\"J\n" +
@@ -37431,671 +37571,686 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	72,  // 41: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
 	92,  // 42: quorate.api.v1.BalanceRunResponse.moves:type_name -> quorate.api.v1.BalanceMove
 	518, // 43: quorate.api.v1.BalanceMove.coded_why:type_name -> quorate.Message
-	87,  // 44: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
-	92,  // 45: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
-	100, // 46: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
-	518, // 47: quorate.api.v1.DrainItem.coded_why:type_name -> quorate.Message
-	518, // 48: quorate.api.v1.DrainInfo.coded_waits:type_name -> quorate.Message
-	510, // 49: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
-	104, // 50: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
-	511, // 51: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
-	110, // 52: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
-	111, // 53: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
-	119, // 54: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
-	123, // 55: quorate.api.v1.BackupTargetSettings.archive:type_name -> quorate.api.v1.BackupArchive
-	122, // 56: quorate.api.v1.BackupTargetListResponse.targets:type_name -> quorate.api.v1.BackupTargetInfo
-	124, // 57: quorate.api.v1.BackupTargetAddRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
-	124, // 58: quorate.api.v1.BackupTargetSetRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
-	133, // 59: quorate.api.v1.BackupScheduleListResponse.schedules:type_name -> quorate.api.v1.BackupScheduleInfo
-	142, // 60: quorate.api.v1.BackupStatusResponse.machines:type_name -> quorate.api.v1.BackupStanding
-	518, // 61: quorate.api.v1.BackupJobInfo.coded_reason:type_name -> quorate.Message
-	149, // 62: quorate.api.v1.TaskListResponse.tasks:type_name -> quorate.api.v1.TaskInfo
-	518, // 63: quorate.api.v1.TaskInfo.coded_detail:type_name -> quorate.Message
-	518, // 64: quorate.api.v1.TaskInfo.coded_reason:type_name -> quorate.Message
-	145, // 65: quorate.api.v1.BackupJobsResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
-	145, // 66: quorate.api.v1.BackupProgressResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
-	158, // 67: quorate.api.v1.BackupPointInfo.disks:type_name -> quorate.api.v1.BackupDiskInfo
-	518, // 68: quorate.api.v1.BackupPointInfo.coded_retained:type_name -> quorate.Message
-	157, // 69: quorate.api.v1.BackupListResponse.points:type_name -> quorate.api.v1.BackupPointInfo
-	161, // 70: quorate.api.v1.BackupShowRequest.point:type_name -> quorate.api.v1.BackupChoice
-	161, // 71: quorate.api.v1.BackupFetchRequest.point:type_name -> quorate.api.v1.BackupChoice
-	157, // 72: quorate.api.v1.BackupFetchResponse.point:type_name -> quorate.api.v1.BackupPointInfo
-	161, // 73: quorate.api.v1.BackupRemoveRequest.point:type_name -> quorate.api.v1.BackupChoice
-	161, // 74: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
-	161, // 75: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
-	172, // 76: quorate.api.v1.BackupRestoreRequest.start:type_name -> quorate.api.v1.EarlyStart
-	394, // 77: quorate.api.v1.BackupRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
-	161, // 78: quorate.api.v1.BackupAttachRequest.point:type_name -> quorate.api.v1.BackupChoice
-	157, // 79: quorate.api.v1.BackupAttachResponse.point:type_name -> quorate.api.v1.BackupPointInfo
-	157, // 80: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
-	518, // 81: quorate.api.v1.BackupUpdate.coded_warning:type_name -> quorate.Message
-	110, // 82: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
-	186, // 83: quorate.api.v1.ShutdownResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
-	189, // 84: quorate.api.v1.ShutdownPlanResponse.waves:type_name -> quorate.api.v1.ShutdownWave
-	192, // 85: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	299, // 86: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	300, // 87: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	303, // 88: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
-	305, // 89: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
-	306, // 90: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
-	310, // 91: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
-	336, // 92: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
-	219, // 93: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
-	213, // 94: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
-	192, // 95: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	335, // 96: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
-	328, // 97: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
-	84,  // 98: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
-	142, // 99: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
-	410, // 100: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	404, // 101: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	198, // 102: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
-	197, // 103: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
-	186, // 104: quorate.api.v1.StatusResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
-	518, // 105: quorate.api.v1.ProblemInfo.coded_text:type_name -> quorate.Message
-	201, // 106: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
-	201, // 107: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
-	200, // 108: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
-	200, // 109: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
-	310, // 110: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	335, // 111: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
-	335, // 112: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
-	310, // 113: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
-	518, // 114: quorate.api.v1.ExplainResponse.coded_why:type_name -> quorate.Message
-	209, // 115: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
-	518, // 116: quorate.api.v1.ExplainResponse.coded_notes:type_name -> quorate.Message
-	518, // 117: quorate.api.v1.NodeVerdict.coded_why:type_name -> quorate.Message
-	212, // 118: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
-	518, // 119: quorate.api.v1.PlanItem.coded_why:type_name -> quorate.Message
-	214, // 120: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
-	512, // 121: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	213, // 122: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
-	518, // 123: quorate.api.v1.NetworkInfo.coded_detail:type_name -> quorate.Message
-	220, // 124: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
-	299, // 125: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	226, // 126: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
-	227, // 127: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
-	239, // 128: quorate.api.v1.UserAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	239, // 129: quorate.api.v1.AccountInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	240, // 130: quorate.api.v1.AccountListResponse.accounts:type_name -> quorate.api.v1.AccountInfo
-	239, // 131: quorate.api.v1.AccountAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	239, // 132: quorate.api.v1.AccountSetRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	240, // 133: quorate.api.v1.OwnAccountResponse.account:type_name -> quorate.api.v1.AccountInfo
-	235, // 134: quorate.api.v1.LoginResponse.access:type_name -> quorate.api.v1.ConfigExportResponse
-	256, // 135: quorate.api.v1.DirectoryInfo.groups:type_name -> quorate.api.v1.DirectoryGroupInfo
-	239, // 136: quorate.api.v1.DirectoryGroupInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	255, // 137: quorate.api.v1.DirectoryListResponse.directories:type_name -> quorate.api.v1.DirectoryInfo
-	255, // 138: quorate.api.v1.DirectorySetRequest.directory:type_name -> quorate.api.v1.DirectoryInfo
-	239, // 139: quorate.api.v1.DirectoryGrantRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	239, // 140: quorate.api.v1.DirectoryLookupResponse.grants:type_name -> quorate.api.v1.GrantInfo
-	267, // 141: quorate.api.v1.DirectoryCheckResponse.results:type_name -> quorate.api.v1.DirectoryCheckResult
-	273, // 142: quorate.api.v1.SessionListResponse.sessions:type_name -> quorate.api.v1.SessionInfo
-	513, // 143: quorate.api.v1.SignInReportRequest.used_steps:type_name -> quorate.api.v1.SignInReportRequest.UsedStepsEntry
-	285, // 144: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
-	239, // 145: quorate.api.v1.AdministratorInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	294, // 146: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
-	295, // 147: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
-	219, // 148: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
-	302, // 149: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
-	518, // 150: quorate.api.v1.QuorumInfo.coded_why:type_name -> quorate.Message
-	301, // 151: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
-	11,  // 152: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
-	518, // 153: quorate.api.v1.NodeInfo.coded_reason:type_name -> quorate.Message
-	101, // 154: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
-	304, // 155: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
-	308, // 156: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
-	307, // 157: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
-	518, // 158: quorate.api.v1.VolumeOnNode.coded_reason:type_name -> quorate.Message
-	309, // 159: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
-	518, // 160: quorate.api.v1.GroupInfo.coded_detail:type_name -> quorate.Message
-	323, // 161: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
-	313, // 162: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
-	311, // 163: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
-	518, // 164: quorate.api.v1.GroupInfo.coded_merge_fault:type_name -> quorate.Message
-	399, // 165: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
-	518, // 166: quorate.api.v1.GroupInfo.coded_machine_type_fault:type_name -> quorate.Message
-	312, // 167: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
-	518, // 168: quorate.api.v1.WatchInfo.coded_detail:type_name -> quorate.Message
-	514, // 169: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
-	518, // 170: quorate.api.v1.ResourceInfo.coded_detail:type_name -> quorate.Message
-	310, // 171: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	310, // 172: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	515, // 173: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
-	319, // 174: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
-	310, // 175: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	327, // 176: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
-	328, // 177: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
-	518, // 178: quorate.api.v1.ShortageInfo.coded_text:type_name -> quorate.Message
-	331, // 179: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
-	518, // 180: quorate.api.v1.FailoverInfo.coded_reason:type_name -> quorate.Message
-	332, // 181: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
-	333, // 182: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
-	334, // 183: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
-	518, // 184: quorate.api.v1.FailoverProofInfo.coded_text:type_name -> quorate.Message
-	518, // 185: quorate.api.v1.RuleInfo.coded_broken:type_name -> quorate.Message
-	300, // 186: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	305, // 187: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
-	306, // 188: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	349, // 189: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
-	306, // 190: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	306, // 191: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	306, // 192: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	366, // 193: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
-	306, // 194: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	306, // 195: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	373, // 196: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	372, // 197: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	376, // 198: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
-	373, // 199: quorate.api.v1.VmImportRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	172, // 200: quorate.api.v1.VmImportRequest.start:type_name -> quorate.api.v1.EarlyStart
-	394, // 201: quorate.api.v1.VmImportRequest.place:type_name -> quorate.api.v1.StartPlace
-	378, // 202: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
-	379, // 203: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
-	394, // 204: quorate.api.v1.VmAddRequest.place:type_name -> quorate.api.v1.StartPlace
-	310, // 205: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
-	372, // 206: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	394, // 207: quorate.api.v1.VmStartRequest.place:type_name -> quorate.api.v1.StartPlace
-	310, // 208: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
-	518, // 209: quorate.api.v1.VmStartResponse.coded_why:type_name -> quorate.Message
-	518, // 210: quorate.api.v1.VmStartResponse.coded_warning:type_name -> quorate.Message
-	310, // 211: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
-	310, // 212: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
-	310, // 213: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	518, // 214: quorate.api.v1.PeerInfo.coded_silent:type_name -> quorate.Message
-	518, // 215: quorate.api.v1.ReplicaInfo.coded_detail:type_name -> quorate.Message
-	410, // 216: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	404, // 217: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	414, // 218: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
-	172, // 219: quorate.api.v1.ReplicaFailoverRequest.start:type_name -> quorate.api.v1.EarlyStart
-	172, // 220: quorate.api.v1.ReplicaTestRequest.start:type_name -> quorate.api.v1.EarlyStart
-	414, // 221: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
-	310, // 222: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
-	420, // 223: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
-	310, // 224: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
-	310, // 225: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	310, // 226: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	435, // 227: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
-	439, // 228: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
-	440, // 229: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
-	441, // 230: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
-	442, // 231: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
-	443, // 232: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
-	444, // 233: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
-	445, // 234: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
-	438, // 235: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
-	436, // 236: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
-	447, // 237: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
-	452, // 238: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
-	453, // 239: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
-	450, // 240: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	455, // 241: quorate.api.v1.UploadListResponse.uploads:type_name -> quorate.api.v1.UploadInfo
-	450, // 242: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
-	450, // 243: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	310, // 244: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
-	448, // 245: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
-	449, // 246: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
-	447, // 247: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
-	437, // 248: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
-	475, // 249: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	478, // 250: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
-	516, // 251: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	517, // 252: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
-	481, // 253: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
-	489, // 254: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	475, // 255: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
-	475, // 256: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	486, // 257: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
-	518, // 258: quorate.api.v1.MigrationUpdate.coded_reason:type_name -> quorate.Message
-	518, // 259: quorate.api.v1.MigrationUpdate.coded_waits:type_name -> quorate.Message
-	518, // 260: quorate.api.v1.MigrationUpdate.coded_note:type_name -> quorate.Message
-	518, // 261: quorate.api.v1.Event.coded_text:type_name -> quorate.Message
-	518, // 262: quorate.api.v1.CheckpointRevertCheckResponse.coded_not_kept:type_name -> quorate.Message
-	497, // 263: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
-	394, // 264: quorate.api.v1.TrashRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
-	497, // 265: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
-	497, // 266: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
-	80,  // 267: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
-	73,  // 268: quorate.api.v1.LoadResponse.TrafficEntry.value:type_name -> quorate.api.v1.VmTraffic
-	519, // 269: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
-	519, // 270: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
-	519, // 271: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
-	7,   // 272: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
-	9,   // 273: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
-	253, // 274: quorate.api.v1.LoginService.Login:input_type -> quorate.api.v1.LoginRequest
-	241, // 275: quorate.api.v1.AccountService.AccountList:input_type -> quorate.api.v1.AccountListRequest
-	243, // 276: quorate.api.v1.AccountService.AccountAdd:input_type -> quorate.api.v1.AccountAddRequest
-	244, // 277: quorate.api.v1.AccountService.AccountSet:input_type -> quorate.api.v1.AccountSetRequest
-	245, // 278: quorate.api.v1.AccountService.AccountRemove:input_type -> quorate.api.v1.AccountRemoveRequest
-	247, // 279: quorate.api.v1.AccountService.OwnAccount:input_type -> quorate.api.v1.OwnAccountRequest
-	249, // 280: quorate.api.v1.AccountService.OwnPasswordSet:input_type -> quorate.api.v1.OwnPasswordSetRequest
-	251, // 281: quorate.api.v1.AccountService.OwnSecondFactorSet:input_type -> quorate.api.v1.OwnSecondFactorSetRequest
-	257, // 282: quorate.api.v1.AccountService.DirectoryList:input_type -> quorate.api.v1.DirectoryListRequest
-	259, // 283: quorate.api.v1.AccountService.DirectorySet:input_type -> quorate.api.v1.DirectorySetRequest
-	260, // 284: quorate.api.v1.AccountService.DirectoryRemove:input_type -> quorate.api.v1.DirectoryRemoveRequest
-	262, // 285: quorate.api.v1.AccountService.DirectoryGrant:input_type -> quorate.api.v1.DirectoryGrantRequest
-	263, // 286: quorate.api.v1.AccountService.DirectoryLookup:input_type -> quorate.api.v1.DirectoryLookupRequest
-	265, // 287: quorate.api.v1.AccountService.DirectoryCheck:input_type -> quorate.api.v1.DirectoryCheckRequest
-	259, // 288: quorate.api.v1.AccountService.DirectoryProbe:input_type -> quorate.api.v1.DirectorySetRequest
-	268, // 289: quorate.api.v1.AccountService.SignInPolicyShow:input_type -> quorate.api.v1.SignInPolicyShowRequest
-	269, // 290: quorate.api.v1.AccountService.SignInPolicySet:input_type -> quorate.api.v1.SignInPolicySetRequest
-	271, // 291: quorate.api.v1.AccountService.SessionList:input_type -> quorate.api.v1.SessionListRequest
-	274, // 292: quorate.api.v1.AccountService.SessionEnd:input_type -> quorate.api.v1.SessionEndRequest
-	275, // 293: quorate.api.v1.AccountService.SignInReport:input_type -> quorate.api.v1.SignInReportRequest
-	12,  // 294: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
-	18,  // 295: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
-	20,  // 296: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
-	24,  // 297: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
-	28,  // 298: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
-	30,  // 299: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
-	32,  // 300: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
-	34,  // 301: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
-	36,  // 302: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
-	40,  // 303: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
-	43,  // 304: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
-	47,  // 305: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
-	38,  // 306: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
-	54,  // 307: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
-	71,  // 308: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
-	56,  // 309: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
-	476, // 310: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
-	479, // 311: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
-	347, // 312: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
-	360, // 313: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
-	362, // 314: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
-	356, // 315: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
-	178, // 316: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
-	120, // 317: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
-	155, // 318: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
-	131, // 319: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
-	288, // 320: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
-	290, // 321: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
-	170, // 322: quorate.api.v1.NodeService.ImportRead:input_type -> quorate.api.v1.ImportReadRequest
-	61,  // 323: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
-	63,  // 324: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
-	67,  // 325: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
-	68,  // 326: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
-	69,  // 327: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
-	96,  // 328: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
-	98,  // 329: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
-	102, // 330: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
-	180, // 331: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
-	105, // 332: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
-	107, // 333: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
-	108, // 334: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
-	176, // 335: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
-	182, // 336: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
-	184, // 337: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
-	187, // 338: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
-	190, // 339: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
-	193, // 340: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
-	199, // 341: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
-	314, // 342: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
-	316, // 343: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
-	318, // 344: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
-	321, // 345: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
-	203, // 346: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
-	205, // 347: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
-	207, // 348: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
-	210, // 349: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
-	324, // 350: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
-	325, // 351: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
-	86,  // 352: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
-	87,  // 353: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
-	90,  // 354: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
-	93,  // 355: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
-	81,  // 356: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
-	82,  // 357: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
-	83,  // 358: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
-	329, // 359: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
-	195, // 360: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
-	337, // 361: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
-	338, // 362: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
-	341, // 363: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
-	343, // 364: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
-	345, // 365: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
-	347, // 366: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
-	369, // 367: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
-	350, // 368: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
-	358, // 369: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
-	352, // 370: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
-	364, // 371: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
-	354, // 372: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
-	367, // 373: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
-	371, // 374: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
-	375, // 375: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
-	380, // 376: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
-	382, // 377: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
-	384, // 378: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
-	386, // 379: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
-	388, // 380: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
-	390, // 381: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
-	392, // 382: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
-	395, // 383: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
-	400, // 384: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
-	397, // 385: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
-	402, // 386: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
-	428, // 387: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
-	405, // 388: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
-	407, // 389: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
-	408, // 390: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
-	409, // 391: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
-	409, // 392: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
-	411, // 393: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
-	413, // 394: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
-	416, // 395: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
-	413, // 396: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
-	413, // 397: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
-	417, // 398: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
-	418, // 399: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
-	421, // 400: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
-	423, // 401: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
-	424, // 402: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
-	424, // 403: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
-	498, // 404: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
-	500, // 405: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
-	502, // 406: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
-	504, // 407: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
-	426, // 408: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
-	430, // 409: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
-	470, // 410: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
-	432, // 411: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
-	434, // 412: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
-	451, // 413: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
-	462, // 414: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
-	464, // 415: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
-	466, // 416: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
-	468, // 417: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
-	58,  // 418: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
-	472, // 419: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
-	472, // 420: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
-	474, // 421: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
-	473, // 422: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
-	479, // 423: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
-	482, // 424: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
-	484, // 425: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
-	487, // 426: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
-	146, // 427: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
-	148, // 428: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
-	148, // 429: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
-	112, // 430: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
-	114, // 431: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
-	115, // 432: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
-	117, // 433: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
-	125, // 434: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
-	127, // 435: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
-	128, // 436: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
-	129, // 437: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
-	134, // 438: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
-	136, // 439: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
-	140, // 440: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
-	143, // 441: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
-	150, // 442: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
-	151, // 443: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
-	153, // 444: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
-	159, // 445: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
-	162, // 446: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
-	163, // 447: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
-	165, // 448: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
-	166, // 449: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
-	167, // 450: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
-	173, // 451: quorate.api.v1.ClusterService.BackupUnlock:input_type -> quorate.api.v1.BackupUnlockRequest
-	168, // 452: quorate.api.v1.ClusterService.BackupAttach:input_type -> quorate.api.v1.BackupAttachRequest
-	137, // 453: quorate.api.v1.ClusterService.BackupReport:input_type -> quorate.api.v1.BackupReportRequest
-	138, // 454: quorate.api.v1.ClusterService.BackupReportSet:input_type -> quorate.api.v1.BackupReportSetRequest
-	494, // 455: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
-	490, // 456: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
-	492, // 457: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
-	297, // 458: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
-	215, // 459: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
-	217, // 460: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
-	221, // 461: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
-	223, // 462: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
-	224, // 463: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
-	228, // 464: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
-	230, // 465: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
-	232, // 466: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
-	233, // 467: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
-	234, // 468: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
-	236, // 469: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
-	237, // 470: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
-	277, // 471: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
-	279, // 472: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
-	281, // 473: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
-	283, // 474: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
-	286, // 475: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
-	292, // 476: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
-	296, // 477: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
-	77,  // 478: quorate.api.v1.InventoryService.VmInventory:input_type -> quorate.api.v1.VmInventoryRequest
-	74,  // 479: quorate.api.v1.InventoryService.VmUsage:input_type -> quorate.api.v1.VmUsageRequest
-	452, // 480: quorate.api.v1.UploadService.UploadBegin:input_type -> quorate.api.v1.MediumStart
-	456, // 481: quorate.api.v1.UploadService.UploadWrite:input_type -> quorate.api.v1.UploadWriteRequest
-	457, // 482: quorate.api.v1.UploadService.UploadFinish:input_type -> quorate.api.v1.UploadFinishRequest
-	458, // 483: quorate.api.v1.UploadService.UploadList:input_type -> quorate.api.v1.UploadListRequest
-	460, // 484: quorate.api.v1.UploadService.UploadCancel:input_type -> quorate.api.v1.UploadCancelRequest
-	1,   // 485: quorate.api.v1.QuotaService.QuotaList:input_type -> quorate.api.v1.QuotaListRequest
-	3,   // 486: quorate.api.v1.QuotaService.QuotaSet:input_type -> quorate.api.v1.QuotaSetRequest
-	4,   // 487: quorate.api.v1.QuotaService.QuotaRemove:input_type -> quorate.api.v1.QuotaRemoveRequest
-	8,   // 488: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
-	10,  // 489: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
-	254, // 490: quorate.api.v1.LoginService.Login:output_type -> quorate.api.v1.LoginResponse
-	242, // 491: quorate.api.v1.AccountService.AccountList:output_type -> quorate.api.v1.AccountListResponse
-	240, // 492: quorate.api.v1.AccountService.AccountAdd:output_type -> quorate.api.v1.AccountInfo
-	240, // 493: quorate.api.v1.AccountService.AccountSet:output_type -> quorate.api.v1.AccountInfo
-	246, // 494: quorate.api.v1.AccountService.AccountRemove:output_type -> quorate.api.v1.AccountRemoveResponse
-	248, // 495: quorate.api.v1.AccountService.OwnAccount:output_type -> quorate.api.v1.OwnAccountResponse
-	250, // 496: quorate.api.v1.AccountService.OwnPasswordSet:output_type -> quorate.api.v1.OwnPasswordSetResponse
-	252, // 497: quorate.api.v1.AccountService.OwnSecondFactorSet:output_type -> quorate.api.v1.OwnSecondFactorSetResponse
-	258, // 498: quorate.api.v1.AccountService.DirectoryList:output_type -> quorate.api.v1.DirectoryListResponse
-	255, // 499: quorate.api.v1.AccountService.DirectorySet:output_type -> quorate.api.v1.DirectoryInfo
-	261, // 500: quorate.api.v1.AccountService.DirectoryRemove:output_type -> quorate.api.v1.DirectoryRemoveResponse
-	255, // 501: quorate.api.v1.AccountService.DirectoryGrant:output_type -> quorate.api.v1.DirectoryInfo
-	264, // 502: quorate.api.v1.AccountService.DirectoryLookup:output_type -> quorate.api.v1.DirectoryLookupResponse
-	266, // 503: quorate.api.v1.AccountService.DirectoryCheck:output_type -> quorate.api.v1.DirectoryCheckResponse
-	266, // 504: quorate.api.v1.AccountService.DirectoryProbe:output_type -> quorate.api.v1.DirectoryCheckResponse
-	270, // 505: quorate.api.v1.AccountService.SignInPolicyShow:output_type -> quorate.api.v1.SignInPolicyInfo
-	270, // 506: quorate.api.v1.AccountService.SignInPolicySet:output_type -> quorate.api.v1.SignInPolicyInfo
-	272, // 507: quorate.api.v1.AccountService.SessionList:output_type -> quorate.api.v1.SessionListResponse
-	272, // 508: quorate.api.v1.AccountService.SessionEnd:output_type -> quorate.api.v1.SessionListResponse
-	276, // 509: quorate.api.v1.AccountService.SignInReport:output_type -> quorate.api.v1.SignInReportResponse
-	13,  // 510: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
-	19,  // 511: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
-	22,  // 512: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
-	25,  // 513: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
-	29,  // 514: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
-	31,  // 515: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
-	33,  // 516: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
-	35,  // 517: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
-	37,  // 518: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
-	41,  // 519: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
-	44,  // 520: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
-	48,  // 521: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
-	39,  // 522: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
-	55,  // 523: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
-	72,  // 524: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
-	57,  // 525: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
-	477, // 526: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
-	480, // 527: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
-	348, // 528: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
-	361, // 529: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
-	363, // 530: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
-	357, // 531: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
-	179, // 532: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
-	121, // 533: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
-	156, // 534: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
-	132, // 535: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
-	289, // 536: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
-	291, // 537: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
-	171, // 538: quorate.api.v1.NodeService.ImportRead:output_type -> quorate.api.v1.ImportReadResponse
-	62,  // 539: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
-	64,  // 540: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
-	60,  // 541: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
-	60,  // 542: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
-	95,  // 543: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
-	97,  // 544: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
-	99,  // 545: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
-	103, // 546: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
-	181, // 547: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
-	106, // 548: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
-	104, // 549: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
-	109, // 550: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
-	177, // 551: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
-	183, // 552: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
-	185, // 553: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
-	188, // 554: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
-	191, // 555: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
-	194, // 556: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
-	202, // 557: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
-	315, // 558: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
-	317, // 559: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
-	320, // 560: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
-	322, // 561: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
-	204, // 562: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
-	206, // 563: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
-	208, // 564: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
-	211, // 565: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
-	326, // 566: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
-	326, // 567: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
-	88,  // 568: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
-	88,  // 569: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
-	91,  // 570: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
-	94,  // 571: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
-	84,  // 572: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
-	84,  // 573: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
-	84,  // 574: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
-	330, // 575: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
-	196, // 576: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
-	340, // 577: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
-	339, // 578: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
-	342, // 579: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
-	344, // 580: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
-	346, // 581: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
-	348, // 582: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
-	370, // 583: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
-	351, // 584: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
-	359, // 585: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
-	353, // 586: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
-	365, // 587: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
-	355, // 588: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
-	368, // 589: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
-	374, // 590: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
-	377, // 591: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
-	381, // 592: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
-	383, // 593: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
-	385, // 594: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
-	387, // 595: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
-	389, // 596: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
-	391, // 597: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
-	393, // 598: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
-	396, // 599: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
-	401, // 600: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
-	398, // 601: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
-	403, // 602: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
-	429, // 603: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
-	406, // 604: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
-	404, // 605: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
-	404, // 606: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
-	404, // 607: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
-	404, // 608: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
-	412, // 609: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
-	415, // 610: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
-	410, // 611: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
-	410, // 612: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
-	410, // 613: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
-	419, // 614: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
-	419, // 615: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
-	422, // 616: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
-	420, // 617: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
-	425, // 618: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
-	496, // 619: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
-	499, // 620: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
-	501, // 621: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
-	503, // 622: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
-	505, // 623: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
-	427, // 624: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
-	431, // 625: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
-	471, // 626: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
-	433, // 627: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
-	446, // 628: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
-	454, // 629: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
-	463, // 630: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
-	465, // 631: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
-	467, // 632: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	469, // 633: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
-	59,  // 634: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
-	472, // 635: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
-	472, // 636: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
-	489, // 637: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	489, // 638: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	480, // 639: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
-	483, // 640: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
-	485, // 641: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
-	488, // 642: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
-	147, // 643: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
-	149, // 644: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
-	149, // 645: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
-	113, // 646: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
-	111, // 647: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
-	116, // 648: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
-	118, // 649: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
-	126, // 650: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
-	122, // 651: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
-	122, // 652: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
-	130, // 653: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
-	135, // 654: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
-	133, // 655: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
-	141, // 656: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
-	144, // 657: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
-	152, // 658: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
-	152, // 659: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
-	154, // 660: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
-	160, // 661: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
-	157, // 662: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
-	164, // 663: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
-	157, // 664: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
-	175, // 665: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
-	175, // 666: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
-	174, // 667: quorate.api.v1.ClusterService.BackupUnlock:output_type -> quorate.api.v1.BackupUnlockResponse
-	169, // 668: quorate.api.v1.ClusterService.BackupAttach:output_type -> quorate.api.v1.BackupAttachResponse
-	139, // 669: quorate.api.v1.ClusterService.BackupReport:output_type -> quorate.api.v1.BackupReportResponse
-	139, // 670: quorate.api.v1.ClusterService.BackupReportSet:output_type -> quorate.api.v1.BackupReportResponse
-	495, // 671: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
-	491, // 672: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
-	493, // 673: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
-	298, // 674: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
-	216, // 675: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
-	218, // 676: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
-	222, // 677: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
-	225, // 678: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
-	225, // 679: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
-	229, // 680: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
-	231, // 681: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
-	60,  // 682: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
-	60,  // 683: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
-	235, // 684: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
-	235, // 685: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
-	238, // 686: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
-	278, // 687: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
-	280, // 688: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
-	282, // 689: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
-	284, // 690: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
-	287, // 691: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
-	293, // 692: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
-	60,  // 693: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
-	78,  // 694: quorate.api.v1.InventoryService.VmInventory:output_type -> quorate.api.v1.VmInventoryResponse
-	75,  // 695: quorate.api.v1.InventoryService.VmUsage:output_type -> quorate.api.v1.VmUsageResponse
-	455, // 696: quorate.api.v1.UploadService.UploadBegin:output_type -> quorate.api.v1.UploadInfo
-	455, // 697: quorate.api.v1.UploadService.UploadWrite:output_type -> quorate.api.v1.UploadInfo
-	454, // 698: quorate.api.v1.UploadService.UploadFinish:output_type -> quorate.api.v1.MediaAddResponse
-	459, // 699: quorate.api.v1.UploadService.UploadList:output_type -> quorate.api.v1.UploadListResponse
-	461, // 700: quorate.api.v1.UploadService.UploadCancel:output_type -> quorate.api.v1.UploadCancelResponse
-	2,   // 701: quorate.api.v1.QuotaService.QuotaList:output_type -> quorate.api.v1.QuotaListResponse
-	0,   // 702: quorate.api.v1.QuotaService.QuotaSet:output_type -> quorate.api.v1.QuotaInfo
-	5,   // 703: quorate.api.v1.QuotaService.QuotaRemove:output_type -> quorate.api.v1.QuotaRemoveResponse
-	488, // [488:704] is the sub-list for method output_type
-	272, // [272:488] is the sub-list for method input_type
-	272, // [272:272] is the sub-list for extension type_name
-	269, // [269:272] is the sub-list for extension extendee
-	0,   // [0:269] is the sub-list for field type_name
+	518, // 44: quorate.api.v1.BalanceMove.coded_refused:type_name -> quorate.Message
+	87,  // 45: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
+	92,  // 46: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
+	100, // 47: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
+	518, // 48: quorate.api.v1.DrainItem.coded_why:type_name -> quorate.Message
+	518, // 49: quorate.api.v1.DrainInfo.coded_waits:type_name -> quorate.Message
+	510, // 50: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
+	104, // 51: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
+	511, // 52: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
+	110, // 53: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
+	111, // 54: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
+	119, // 55: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
+	123, // 56: quorate.api.v1.BackupTargetSettings.archive:type_name -> quorate.api.v1.BackupArchive
+	122, // 57: quorate.api.v1.BackupTargetListResponse.targets:type_name -> quorate.api.v1.BackupTargetInfo
+	124, // 58: quorate.api.v1.BackupTargetAddRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
+	124, // 59: quorate.api.v1.BackupTargetSetRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
+	133, // 60: quorate.api.v1.BackupScheduleListResponse.schedules:type_name -> quorate.api.v1.BackupScheduleInfo
+	518, // 61: quorate.api.v1.BackupReportResponse.coded_summary:type_name -> quorate.Message
+	518, // 62: quorate.api.v1.BackupStanding.coded_failed:type_name -> quorate.Message
+	142, // 63: quorate.api.v1.BackupStatusResponse.machines:type_name -> quorate.api.v1.BackupStanding
+	518, // 64: quorate.api.v1.BackupJobInfo.coded_reason:type_name -> quorate.Message
+	149, // 65: quorate.api.v1.TaskListResponse.tasks:type_name -> quorate.api.v1.TaskInfo
+	518, // 66: quorate.api.v1.TaskInfo.coded_detail:type_name -> quorate.Message
+	518, // 67: quorate.api.v1.TaskInfo.coded_reason:type_name -> quorate.Message
+	145, // 68: quorate.api.v1.BackupJobsResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
+	145, // 69: quorate.api.v1.BackupProgressResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
+	518, // 70: quorate.api.v1.BackupPointInfo.coded_warning:type_name -> quorate.Message
+	518, // 71: quorate.api.v1.BackupPointInfo.coded_damage:type_name -> quorate.Message
+	158, // 72: quorate.api.v1.BackupPointInfo.disks:type_name -> quorate.api.v1.BackupDiskInfo
+	518, // 73: quorate.api.v1.BackupPointInfo.coded_retained:type_name -> quorate.Message
+	157, // 74: quorate.api.v1.BackupListResponse.points:type_name -> quorate.api.v1.BackupPointInfo
+	161, // 75: quorate.api.v1.BackupShowRequest.point:type_name -> quorate.api.v1.BackupChoice
+	161, // 76: quorate.api.v1.BackupFetchRequest.point:type_name -> quorate.api.v1.BackupChoice
+	157, // 77: quorate.api.v1.BackupFetchResponse.point:type_name -> quorate.api.v1.BackupPointInfo
+	161, // 78: quorate.api.v1.BackupRemoveRequest.point:type_name -> quorate.api.v1.BackupChoice
+	161, // 79: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
+	161, // 80: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
+	172, // 81: quorate.api.v1.BackupRestoreRequest.start:type_name -> quorate.api.v1.EarlyStart
+	394, // 82: quorate.api.v1.BackupRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
+	161, // 83: quorate.api.v1.BackupAttachRequest.point:type_name -> quorate.api.v1.BackupChoice
+	157, // 84: quorate.api.v1.BackupAttachResponse.point:type_name -> quorate.api.v1.BackupPointInfo
+	157, // 85: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
+	518, // 86: quorate.api.v1.BackupUpdate.coded_warning:type_name -> quorate.Message
+	110, // 87: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
+	186, // 88: quorate.api.v1.ShutdownResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
+	189, // 89: quorate.api.v1.ShutdownPlanResponse.waves:type_name -> quorate.api.v1.ShutdownWave
+	192, // 90: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	299, // 91: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	300, // 92: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	303, // 93: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
+	305, // 94: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
+	306, // 95: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
+	310, // 96: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
+	336, // 97: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
+	219, // 98: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
+	213, // 99: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
+	192, // 100: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	335, // 101: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
+	328, // 102: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
+	84,  // 103: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
+	142, // 104: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
+	410, // 105: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	404, // 106: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	198, // 107: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
+	197, // 108: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
+	186, // 109: quorate.api.v1.StatusResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
+	518, // 110: quorate.api.v1.ProblemInfo.coded_text:type_name -> quorate.Message
+	201, // 111: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
+	201, // 112: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
+	200, // 113: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
+	200, // 114: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
+	310, // 115: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	335, // 116: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
+	335, // 117: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
+	310, // 118: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
+	518, // 119: quorate.api.v1.ExplainResponse.coded_why:type_name -> quorate.Message
+	209, // 120: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
+	518, // 121: quorate.api.v1.ExplainResponse.coded_notes:type_name -> quorate.Message
+	518, // 122: quorate.api.v1.NodeVerdict.coded_why:type_name -> quorate.Message
+	212, // 123: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
+	518, // 124: quorate.api.v1.PlanResponse.coded_quorum:type_name -> quorate.Message
+	518, // 125: quorate.api.v1.PlanItem.coded_why:type_name -> quorate.Message
+	214, // 126: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
+	518, // 127: quorate.api.v1.VirtualNetworkNode.coded_lacks:type_name -> quorate.Message
+	512, // 128: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	213, // 129: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
+	518, // 130: quorate.api.v1.NetworkInfo.coded_detail:type_name -> quorate.Message
+	220, // 131: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
+	299, // 132: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	226, // 133: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
+	227, // 134: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
+	239, // 135: quorate.api.v1.UserAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	239, // 136: quorate.api.v1.AccountInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	240, // 137: quorate.api.v1.AccountListResponse.accounts:type_name -> quorate.api.v1.AccountInfo
+	239, // 138: quorate.api.v1.AccountAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	239, // 139: quorate.api.v1.AccountSetRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	240, // 140: quorate.api.v1.OwnAccountResponse.account:type_name -> quorate.api.v1.AccountInfo
+	235, // 141: quorate.api.v1.LoginResponse.access:type_name -> quorate.api.v1.ConfigExportResponse
+	256, // 142: quorate.api.v1.DirectoryInfo.groups:type_name -> quorate.api.v1.DirectoryGroupInfo
+	239, // 143: quorate.api.v1.DirectoryGroupInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	255, // 144: quorate.api.v1.DirectoryListResponse.directories:type_name -> quorate.api.v1.DirectoryInfo
+	255, // 145: quorate.api.v1.DirectorySetRequest.directory:type_name -> quorate.api.v1.DirectoryInfo
+	239, // 146: quorate.api.v1.DirectoryGrantRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	239, // 147: quorate.api.v1.DirectoryLookupResponse.grants:type_name -> quorate.api.v1.GrantInfo
+	267, // 148: quorate.api.v1.DirectoryCheckResponse.results:type_name -> quorate.api.v1.DirectoryCheckResult
+	273, // 149: quorate.api.v1.SessionListResponse.sessions:type_name -> quorate.api.v1.SessionInfo
+	513, // 150: quorate.api.v1.SignInReportRequest.used_steps:type_name -> quorate.api.v1.SignInReportRequest.UsedStepsEntry
+	285, // 151: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
+	239, // 152: quorate.api.v1.AdministratorInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	294, // 153: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
+	295, // 154: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
+	219, // 155: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
+	302, // 156: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
+	518, // 157: quorate.api.v1.QuorumInfo.coded_why:type_name -> quorate.Message
+	301, // 158: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
+	518, // 159: quorate.api.v1.Vote.coded_why:type_name -> quorate.Message
+	11,  // 160: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
+	518, // 161: quorate.api.v1.NodeInfo.coded_reason:type_name -> quorate.Message
+	101, // 162: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
+	304, // 163: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
+	308, // 164: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
+	307, // 165: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
+	518, // 166: quorate.api.v1.VolumeUnmapInfo.coded_fault:type_name -> quorate.Message
+	518, // 167: quorate.api.v1.VolumeOnNode.coded_reason:type_name -> quorate.Message
+	309, // 168: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
+	518, // 169: quorate.api.v1.GroupInfo.coded_detail:type_name -> quorate.Message
+	323, // 170: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
+	313, // 171: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
+	311, // 172: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
+	518, // 173: quorate.api.v1.GroupInfo.coded_merge_fault:type_name -> quorate.Message
+	399, // 174: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
+	518, // 175: quorate.api.v1.GroupInfo.coded_machine_type_fault:type_name -> quorate.Message
+	312, // 176: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
+	518, // 177: quorate.api.v1.WatchInfo.coded_detail:type_name -> quorate.Message
+	514, // 178: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
+	518, // 179: quorate.api.v1.ResourceInfo.coded_detail:type_name -> quorate.Message
+	310, // 180: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	310, // 181: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	515, // 182: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
+	319, // 183: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
+	310, // 184: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	518, // 185: quorate.api.v1.ResourceSetResponse.coded_notes:type_name -> quorate.Message
+	327, // 186: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
+	328, // 187: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
+	518, // 188: quorate.api.v1.ShortageInfo.coded_text:type_name -> quorate.Message
+	331, // 189: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
+	518, // 190: quorate.api.v1.FailoverInfo.coded_reason:type_name -> quorate.Message
+	332, // 191: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
+	333, // 192: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
+	334, // 193: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
+	518, // 194: quorate.api.v1.FailoverProofInfo.coded_text:type_name -> quorate.Message
+	518, // 195: quorate.api.v1.RuleInfo.coded_broken:type_name -> quorate.Message
+	300, // 196: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	305, // 197: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
+	306, // 198: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	349, // 199: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
+	306, // 200: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	306, // 201: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	306, // 202: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	366, // 203: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
+	306, // 204: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	306, // 205: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	373, // 206: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	372, // 207: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	376, // 208: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
+	373, // 209: quorate.api.v1.VmImportRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	172, // 210: quorate.api.v1.VmImportRequest.start:type_name -> quorate.api.v1.EarlyStart
+	394, // 211: quorate.api.v1.VmImportRequest.place:type_name -> quorate.api.v1.StartPlace
+	378, // 212: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
+	379, // 213: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
+	394, // 214: quorate.api.v1.VmAddRequest.place:type_name -> quorate.api.v1.StartPlace
+	310, // 215: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
+	372, // 216: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	394, // 217: quorate.api.v1.VmStartRequest.place:type_name -> quorate.api.v1.StartPlace
+	310, // 218: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
+	518, // 219: quorate.api.v1.VmStartResponse.coded_why:type_name -> quorate.Message
+	518, // 220: quorate.api.v1.VmStartResponse.coded_warning:type_name -> quorate.Message
+	310, // 221: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
+	310, // 222: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
+	310, // 223: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	518, // 224: quorate.api.v1.PeerInfo.coded_silent:type_name -> quorate.Message
+	518, // 225: quorate.api.v1.ReplicaInfo.coded_detail:type_name -> quorate.Message
+	410, // 226: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	404, // 227: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	414, // 228: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
+	172, // 229: quorate.api.v1.ReplicaFailoverRequest.start:type_name -> quorate.api.v1.EarlyStart
+	172, // 230: quorate.api.v1.ReplicaTestRequest.start:type_name -> quorate.api.v1.EarlyStart
+	518, // 231: quorate.api.v1.ReplicaUpdate.coded_step:type_name -> quorate.Message
+	414, // 232: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
+	310, // 233: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
+	420, // 234: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
+	310, // 235: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
+	310, // 236: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	310, // 237: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	435, // 238: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
+	439, // 239: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
+	440, // 240: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
+	441, // 241: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
+	442, // 242: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
+	443, // 243: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
+	444, // 244: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
+	445, // 245: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
+	438, // 246: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
+	436, // 247: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
+	447, // 248: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
+	452, // 249: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
+	453, // 250: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
+	450, // 251: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	455, // 252: quorate.api.v1.UploadListResponse.uploads:type_name -> quorate.api.v1.UploadInfo
+	450, // 253: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
+	450, // 254: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	310, // 255: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
+	448, // 256: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
+	449, // 257: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
+	447, // 258: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
+	437, // 259: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
+	475, // 260: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	478, // 261: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
+	516, // 262: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	517, // 263: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
+	481, // 264: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
+	518, // 265: quorate.api.v1.MigrationFinding.coded_text:type_name -> quorate.Message
+	489, // 266: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	475, // 267: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
+	475, // 268: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	486, // 269: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
+	518, // 270: quorate.api.v1.MigrationUpdate.coded_reason:type_name -> quorate.Message
+	518, // 271: quorate.api.v1.MigrationUpdate.coded_waits:type_name -> quorate.Message
+	518, // 272: quorate.api.v1.MigrationUpdate.coded_carriage:type_name -> quorate.Message
+	518, // 273: quorate.api.v1.MigrationUpdate.coded_note:type_name -> quorate.Message
+	518, // 274: quorate.api.v1.Event.coded_text:type_name -> quorate.Message
+	518, // 275: quorate.api.v1.CheckpointRevertCheckResponse.coded_not_kept:type_name -> quorate.Message
+	497, // 276: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
+	394, // 277: quorate.api.v1.TrashRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
+	497, // 278: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
+	518, // 279: quorate.api.v1.TrashRestoreResponse.coded_warnings:type_name -> quorate.Message
+	518, // 280: quorate.api.v1.TrashRestoreResponse.coded_not_kept:type_name -> quorate.Message
+	497, // 281: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
+	80,  // 282: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
+	73,  // 283: quorate.api.v1.LoadResponse.TrafficEntry.value:type_name -> quorate.api.v1.VmTraffic
+	519, // 284: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
+	519, // 285: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
+	519, // 286: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
+	7,   // 287: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
+	9,   // 288: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
+	253, // 289: quorate.api.v1.LoginService.Login:input_type -> quorate.api.v1.LoginRequest
+	241, // 290: quorate.api.v1.AccountService.AccountList:input_type -> quorate.api.v1.AccountListRequest
+	243, // 291: quorate.api.v1.AccountService.AccountAdd:input_type -> quorate.api.v1.AccountAddRequest
+	244, // 292: quorate.api.v1.AccountService.AccountSet:input_type -> quorate.api.v1.AccountSetRequest
+	245, // 293: quorate.api.v1.AccountService.AccountRemove:input_type -> quorate.api.v1.AccountRemoveRequest
+	247, // 294: quorate.api.v1.AccountService.OwnAccount:input_type -> quorate.api.v1.OwnAccountRequest
+	249, // 295: quorate.api.v1.AccountService.OwnPasswordSet:input_type -> quorate.api.v1.OwnPasswordSetRequest
+	251, // 296: quorate.api.v1.AccountService.OwnSecondFactorSet:input_type -> quorate.api.v1.OwnSecondFactorSetRequest
+	257, // 297: quorate.api.v1.AccountService.DirectoryList:input_type -> quorate.api.v1.DirectoryListRequest
+	259, // 298: quorate.api.v1.AccountService.DirectorySet:input_type -> quorate.api.v1.DirectorySetRequest
+	260, // 299: quorate.api.v1.AccountService.DirectoryRemove:input_type -> quorate.api.v1.DirectoryRemoveRequest
+	262, // 300: quorate.api.v1.AccountService.DirectoryGrant:input_type -> quorate.api.v1.DirectoryGrantRequest
+	263, // 301: quorate.api.v1.AccountService.DirectoryLookup:input_type -> quorate.api.v1.DirectoryLookupRequest
+	265, // 302: quorate.api.v1.AccountService.DirectoryCheck:input_type -> quorate.api.v1.DirectoryCheckRequest
+	259, // 303: quorate.api.v1.AccountService.DirectoryProbe:input_type -> quorate.api.v1.DirectorySetRequest
+	268, // 304: quorate.api.v1.AccountService.SignInPolicyShow:input_type -> quorate.api.v1.SignInPolicyShowRequest
+	269, // 305: quorate.api.v1.AccountService.SignInPolicySet:input_type -> quorate.api.v1.SignInPolicySetRequest
+	271, // 306: quorate.api.v1.AccountService.SessionList:input_type -> quorate.api.v1.SessionListRequest
+	274, // 307: quorate.api.v1.AccountService.SessionEnd:input_type -> quorate.api.v1.SessionEndRequest
+	275, // 308: quorate.api.v1.AccountService.SignInReport:input_type -> quorate.api.v1.SignInReportRequest
+	12,  // 309: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
+	18,  // 310: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
+	20,  // 311: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
+	24,  // 312: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
+	28,  // 313: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
+	30,  // 314: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
+	32,  // 315: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
+	34,  // 316: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
+	36,  // 317: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
+	40,  // 318: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
+	43,  // 319: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
+	47,  // 320: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
+	38,  // 321: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
+	54,  // 322: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
+	71,  // 323: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
+	56,  // 324: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
+	476, // 325: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
+	479, // 326: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
+	347, // 327: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
+	360, // 328: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
+	362, // 329: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
+	356, // 330: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
+	178, // 331: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
+	120, // 332: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
+	155, // 333: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
+	131, // 334: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
+	288, // 335: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
+	290, // 336: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
+	170, // 337: quorate.api.v1.NodeService.ImportRead:input_type -> quorate.api.v1.ImportReadRequest
+	61,  // 338: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
+	63,  // 339: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
+	67,  // 340: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
+	68,  // 341: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
+	69,  // 342: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
+	96,  // 343: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
+	98,  // 344: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
+	102, // 345: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
+	180, // 346: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
+	105, // 347: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
+	107, // 348: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
+	108, // 349: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
+	176, // 350: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
+	182, // 351: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
+	184, // 352: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
+	187, // 353: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
+	190, // 354: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
+	193, // 355: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
+	199, // 356: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
+	314, // 357: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
+	316, // 358: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
+	318, // 359: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
+	321, // 360: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
+	203, // 361: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
+	205, // 362: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
+	207, // 363: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
+	210, // 364: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
+	324, // 365: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
+	325, // 366: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
+	86,  // 367: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
+	87,  // 368: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
+	90,  // 369: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
+	93,  // 370: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
+	81,  // 371: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
+	82,  // 372: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
+	83,  // 373: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
+	329, // 374: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
+	195, // 375: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
+	337, // 376: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
+	338, // 377: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
+	341, // 378: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
+	343, // 379: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
+	345, // 380: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
+	347, // 381: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
+	369, // 382: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
+	350, // 383: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
+	358, // 384: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
+	352, // 385: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
+	364, // 386: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
+	354, // 387: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
+	367, // 388: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
+	371, // 389: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
+	375, // 390: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
+	380, // 391: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
+	382, // 392: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
+	384, // 393: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
+	386, // 394: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
+	388, // 395: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
+	390, // 396: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
+	392, // 397: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
+	395, // 398: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
+	400, // 399: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
+	397, // 400: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
+	402, // 401: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
+	428, // 402: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
+	405, // 403: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
+	407, // 404: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
+	408, // 405: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
+	409, // 406: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
+	409, // 407: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
+	411, // 408: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
+	413, // 409: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
+	416, // 410: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
+	413, // 411: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
+	413, // 412: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
+	417, // 413: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
+	418, // 414: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
+	421, // 415: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
+	423, // 416: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
+	424, // 417: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
+	424, // 418: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
+	498, // 419: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
+	500, // 420: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
+	502, // 421: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
+	504, // 422: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
+	426, // 423: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
+	430, // 424: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
+	470, // 425: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
+	432, // 426: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
+	434, // 427: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
+	451, // 428: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
+	462, // 429: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
+	464, // 430: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
+	466, // 431: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
+	468, // 432: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
+	58,  // 433: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
+	472, // 434: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
+	472, // 435: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
+	474, // 436: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
+	473, // 437: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
+	479, // 438: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
+	482, // 439: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
+	484, // 440: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
+	487, // 441: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
+	146, // 442: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
+	148, // 443: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
+	148, // 444: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
+	112, // 445: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
+	114, // 446: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
+	115, // 447: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
+	117, // 448: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
+	125, // 449: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
+	127, // 450: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
+	128, // 451: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
+	129, // 452: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
+	134, // 453: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
+	136, // 454: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
+	140, // 455: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
+	143, // 456: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
+	150, // 457: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
+	151, // 458: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
+	153, // 459: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
+	159, // 460: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
+	162, // 461: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
+	163, // 462: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
+	165, // 463: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
+	166, // 464: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
+	167, // 465: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
+	173, // 466: quorate.api.v1.ClusterService.BackupUnlock:input_type -> quorate.api.v1.BackupUnlockRequest
+	168, // 467: quorate.api.v1.ClusterService.BackupAttach:input_type -> quorate.api.v1.BackupAttachRequest
+	137, // 468: quorate.api.v1.ClusterService.BackupReport:input_type -> quorate.api.v1.BackupReportRequest
+	138, // 469: quorate.api.v1.ClusterService.BackupReportSet:input_type -> quorate.api.v1.BackupReportSetRequest
+	494, // 470: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
+	490, // 471: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
+	492, // 472: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
+	297, // 473: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
+	215, // 474: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
+	217, // 475: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
+	221, // 476: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
+	223, // 477: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
+	224, // 478: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
+	228, // 479: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
+	230, // 480: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
+	232, // 481: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
+	233, // 482: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
+	234, // 483: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
+	236, // 484: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
+	237, // 485: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
+	277, // 486: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
+	279, // 487: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
+	281, // 488: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
+	283, // 489: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
+	286, // 490: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
+	292, // 491: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
+	296, // 492: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
+	77,  // 493: quorate.api.v1.InventoryService.VmInventory:input_type -> quorate.api.v1.VmInventoryRequest
+	74,  // 494: quorate.api.v1.InventoryService.VmUsage:input_type -> quorate.api.v1.VmUsageRequest
+	452, // 495: quorate.api.v1.UploadService.UploadBegin:input_type -> quorate.api.v1.MediumStart
+	456, // 496: quorate.api.v1.UploadService.UploadWrite:input_type -> quorate.api.v1.UploadWriteRequest
+	457, // 497: quorate.api.v1.UploadService.UploadFinish:input_type -> quorate.api.v1.UploadFinishRequest
+	458, // 498: quorate.api.v1.UploadService.UploadList:input_type -> quorate.api.v1.UploadListRequest
+	460, // 499: quorate.api.v1.UploadService.UploadCancel:input_type -> quorate.api.v1.UploadCancelRequest
+	1,   // 500: quorate.api.v1.QuotaService.QuotaList:input_type -> quorate.api.v1.QuotaListRequest
+	3,   // 501: quorate.api.v1.QuotaService.QuotaSet:input_type -> quorate.api.v1.QuotaSetRequest
+	4,   // 502: quorate.api.v1.QuotaService.QuotaRemove:input_type -> quorate.api.v1.QuotaRemoveRequest
+	8,   // 503: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
+	10,  // 504: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
+	254, // 505: quorate.api.v1.LoginService.Login:output_type -> quorate.api.v1.LoginResponse
+	242, // 506: quorate.api.v1.AccountService.AccountList:output_type -> quorate.api.v1.AccountListResponse
+	240, // 507: quorate.api.v1.AccountService.AccountAdd:output_type -> quorate.api.v1.AccountInfo
+	240, // 508: quorate.api.v1.AccountService.AccountSet:output_type -> quorate.api.v1.AccountInfo
+	246, // 509: quorate.api.v1.AccountService.AccountRemove:output_type -> quorate.api.v1.AccountRemoveResponse
+	248, // 510: quorate.api.v1.AccountService.OwnAccount:output_type -> quorate.api.v1.OwnAccountResponse
+	250, // 511: quorate.api.v1.AccountService.OwnPasswordSet:output_type -> quorate.api.v1.OwnPasswordSetResponse
+	252, // 512: quorate.api.v1.AccountService.OwnSecondFactorSet:output_type -> quorate.api.v1.OwnSecondFactorSetResponse
+	258, // 513: quorate.api.v1.AccountService.DirectoryList:output_type -> quorate.api.v1.DirectoryListResponse
+	255, // 514: quorate.api.v1.AccountService.DirectorySet:output_type -> quorate.api.v1.DirectoryInfo
+	261, // 515: quorate.api.v1.AccountService.DirectoryRemove:output_type -> quorate.api.v1.DirectoryRemoveResponse
+	255, // 516: quorate.api.v1.AccountService.DirectoryGrant:output_type -> quorate.api.v1.DirectoryInfo
+	264, // 517: quorate.api.v1.AccountService.DirectoryLookup:output_type -> quorate.api.v1.DirectoryLookupResponse
+	266, // 518: quorate.api.v1.AccountService.DirectoryCheck:output_type -> quorate.api.v1.DirectoryCheckResponse
+	266, // 519: quorate.api.v1.AccountService.DirectoryProbe:output_type -> quorate.api.v1.DirectoryCheckResponse
+	270, // 520: quorate.api.v1.AccountService.SignInPolicyShow:output_type -> quorate.api.v1.SignInPolicyInfo
+	270, // 521: quorate.api.v1.AccountService.SignInPolicySet:output_type -> quorate.api.v1.SignInPolicyInfo
+	272, // 522: quorate.api.v1.AccountService.SessionList:output_type -> quorate.api.v1.SessionListResponse
+	272, // 523: quorate.api.v1.AccountService.SessionEnd:output_type -> quorate.api.v1.SessionListResponse
+	276, // 524: quorate.api.v1.AccountService.SignInReport:output_type -> quorate.api.v1.SignInReportResponse
+	13,  // 525: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
+	19,  // 526: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
+	22,  // 527: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
+	25,  // 528: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
+	29,  // 529: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
+	31,  // 530: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
+	33,  // 531: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
+	35,  // 532: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
+	37,  // 533: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
+	41,  // 534: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
+	44,  // 535: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
+	48,  // 536: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
+	39,  // 537: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
+	55,  // 538: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
+	72,  // 539: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
+	57,  // 540: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
+	477, // 541: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
+	480, // 542: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
+	348, // 543: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
+	361, // 544: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
+	363, // 545: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
+	357, // 546: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
+	179, // 547: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
+	121, // 548: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
+	156, // 549: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
+	132, // 550: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
+	289, // 551: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
+	291, // 552: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
+	171, // 553: quorate.api.v1.NodeService.ImportRead:output_type -> quorate.api.v1.ImportReadResponse
+	62,  // 554: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
+	64,  // 555: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
+	60,  // 556: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
+	60,  // 557: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
+	95,  // 558: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
+	97,  // 559: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
+	99,  // 560: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
+	103, // 561: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
+	181, // 562: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
+	106, // 563: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
+	104, // 564: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
+	109, // 565: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
+	177, // 566: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
+	183, // 567: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
+	185, // 568: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
+	188, // 569: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
+	191, // 570: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
+	194, // 571: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
+	202, // 572: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
+	315, // 573: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
+	317, // 574: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
+	320, // 575: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
+	322, // 576: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
+	204, // 577: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
+	206, // 578: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
+	208, // 579: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
+	211, // 580: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
+	326, // 581: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
+	326, // 582: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
+	88,  // 583: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
+	88,  // 584: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
+	91,  // 585: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
+	94,  // 586: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
+	84,  // 587: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
+	84,  // 588: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
+	84,  // 589: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
+	330, // 590: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
+	196, // 591: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
+	340, // 592: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
+	339, // 593: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
+	342, // 594: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
+	344, // 595: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
+	346, // 596: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
+	348, // 597: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
+	370, // 598: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
+	351, // 599: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
+	359, // 600: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
+	353, // 601: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
+	365, // 602: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
+	355, // 603: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
+	368, // 604: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
+	374, // 605: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
+	377, // 606: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
+	381, // 607: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
+	383, // 608: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
+	385, // 609: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
+	387, // 610: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
+	389, // 611: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
+	391, // 612: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
+	393, // 613: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
+	396, // 614: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
+	401, // 615: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
+	398, // 616: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
+	403, // 617: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
+	429, // 618: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
+	406, // 619: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
+	404, // 620: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
+	404, // 621: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
+	404, // 622: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
+	404, // 623: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
+	412, // 624: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
+	415, // 625: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
+	410, // 626: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
+	410, // 627: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
+	410, // 628: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
+	419, // 629: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
+	419, // 630: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
+	422, // 631: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
+	420, // 632: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
+	425, // 633: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
+	496, // 634: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
+	499, // 635: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
+	501, // 636: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
+	503, // 637: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
+	505, // 638: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
+	427, // 639: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
+	431, // 640: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
+	471, // 641: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
+	433, // 642: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
+	446, // 643: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
+	454, // 644: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
+	463, // 645: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
+	465, // 646: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
+	467, // 647: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	469, // 648: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
+	59,  // 649: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
+	472, // 650: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
+	472, // 651: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
+	489, // 652: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	489, // 653: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	480, // 654: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
+	483, // 655: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
+	485, // 656: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
+	488, // 657: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
+	147, // 658: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
+	149, // 659: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
+	149, // 660: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
+	113, // 661: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
+	111, // 662: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
+	116, // 663: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
+	118, // 664: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
+	126, // 665: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
+	122, // 666: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
+	122, // 667: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
+	130, // 668: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
+	135, // 669: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
+	133, // 670: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
+	141, // 671: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
+	144, // 672: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
+	152, // 673: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
+	152, // 674: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
+	154, // 675: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
+	160, // 676: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
+	157, // 677: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
+	164, // 678: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
+	157, // 679: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
+	175, // 680: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
+	175, // 681: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
+	174, // 682: quorate.api.v1.ClusterService.BackupUnlock:output_type -> quorate.api.v1.BackupUnlockResponse
+	169, // 683: quorate.api.v1.ClusterService.BackupAttach:output_type -> quorate.api.v1.BackupAttachResponse
+	139, // 684: quorate.api.v1.ClusterService.BackupReport:output_type -> quorate.api.v1.BackupReportResponse
+	139, // 685: quorate.api.v1.ClusterService.BackupReportSet:output_type -> quorate.api.v1.BackupReportResponse
+	495, // 686: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
+	491, // 687: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
+	493, // 688: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
+	298, // 689: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
+	216, // 690: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
+	218, // 691: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
+	222, // 692: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
+	225, // 693: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
+	225, // 694: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
+	229, // 695: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
+	231, // 696: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
+	60,  // 697: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
+	60,  // 698: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
+	235, // 699: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
+	235, // 700: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
+	238, // 701: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
+	278, // 702: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
+	280, // 703: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
+	282, // 704: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
+	284, // 705: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
+	287, // 706: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
+	293, // 707: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
+	60,  // 708: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
+	78,  // 709: quorate.api.v1.InventoryService.VmInventory:output_type -> quorate.api.v1.VmInventoryResponse
+	75,  // 710: quorate.api.v1.InventoryService.VmUsage:output_type -> quorate.api.v1.VmUsageResponse
+	455, // 711: quorate.api.v1.UploadService.UploadBegin:output_type -> quorate.api.v1.UploadInfo
+	455, // 712: quorate.api.v1.UploadService.UploadWrite:output_type -> quorate.api.v1.UploadInfo
+	454, // 713: quorate.api.v1.UploadService.UploadFinish:output_type -> quorate.api.v1.MediaAddResponse
+	459, // 714: quorate.api.v1.UploadService.UploadList:output_type -> quorate.api.v1.UploadListResponse
+	461, // 715: quorate.api.v1.UploadService.UploadCancel:output_type -> quorate.api.v1.UploadCancelResponse
+	2,   // 716: quorate.api.v1.QuotaService.QuotaList:output_type -> quorate.api.v1.QuotaListResponse
+	0,   // 717: quorate.api.v1.QuotaService.QuotaSet:output_type -> quorate.api.v1.QuotaInfo
+	5,   // 718: quorate.api.v1.QuotaService.QuotaRemove:output_type -> quorate.api.v1.QuotaRemoveResponse
+	503, // [503:719] is the sub-list for method output_type
+	287, // [287:503] is the sub-list for method input_type
+	287, // [287:287] is the sub-list for extension type_name
+	284, // [284:287] is the sub-list for extension extendee
+	0,   // [0:284] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_apipb_api_proto_init() }

@@ -19,7 +19,10 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 	"quorate/internal/hold"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 )
 
@@ -124,7 +127,8 @@ func (h *Holder) runClaimed(ctx context.Context, begin *pb.TaskBegin, do func(co
 	}
 	c.id = res.Number
 	err = h.runGranted(ctx, c, do)
-	end := &pb.TaskEnd{Id: c.id, Reason: reason(ctx, err), Cancelled: ctx.Err() != nil}
+	reasonText := reason(ctx, err)
+	end := &pb.TaskEnd{Id: c.id, Reason: reasonText.String(), CodedReason: messagepb.Of(reasonText), Cancelled: ctx.Err() != nil}
 	if _, endErr := h.Cluster.Propose(context.WithoutCancel(ctx), &pb.Command{Kind: &pb.Command_TaskEnd{TaskEnd: end}}); endErr != nil {
 		unreported = end
 	}
@@ -181,10 +185,10 @@ func (h *Holder) runGranted(ctx context.Context, c *claim, do func(context.Conte
 func (h *Holder) watch(ctx context.Context, id uint64, grant func(), cancel context.CancelCauseFunc) {
 	for ctx.Err() == nil {
 		next := h.DB.Next()
-		granted, over := false, ""
-		h.DB.View(func(s *pb.State) { granted, over = cluster.ClaimStatus(s, id) })
-		if over != "" {
-			cancel(connect.NewError(connect.CodeAborted, errors.New(over)))
+		granted, over := false, message.Text{}
+		h.DB.View(func(s *pb.State) { granted, over = cluster.CodedClaimStatus(s, id) })
+		if !over.IsZero() {
+			cancel(connect.NewError(connect.CodeAborted, over.Err()))
 		} else if granted {
 			grant()
 		}
@@ -195,28 +199,28 @@ func (h *Holder) watch(ctx context.Context, id uint64, grant func(), cancel cont
 // stillWaits returns nil if a claim is granted, or else an error that names the blocking operation.
 func (h *Holder) stillWaits(c *claim) (err error) {
 	h.DB.View(func(s *pb.State) {
-		if granted, over := cluster.ClaimStatus(s, c.id); over != "" {
-			err = connect.NewError(connect.CodeAborted, errors.New(over))
+		if granted, over := cluster.CodedClaimStatus(s, c.id); !over.IsZero() {
+			err = connect.NewError(connect.CodeAborted, over.Err())
 		} else if !granted {
 			t := cluster.TaskByID(s, c.id)
-			err = rpcerr.Refusedf("%s did not begin within %v: %s", cluster.TaskTitle(t), grantTimeout, cluster.TaskWaits(s, t))
+			err = rpcerr.Refused(catalog.TaskNotGranted.Err(cluster.CodedTaskTitle(t), grantTimeout, cluster.CodedTaskWaits(s, t)))
 		}
 	})
 	return err
 }
 
 // reason returns the text with which a task ends; empty if it has succeeded.
-func reason(caller context.Context, err error) string {
+func reason(caller context.Context, err error) message.Text {
 	var coded *connect.Error
 	switch {
 	case err == nil:
-		return ""
+		return message.Text{}
 	case caller.Err() != nil:
-		return "its command was interrupted"
+		return catalog.CommandInterrupted.With()
 	case errors.As(err, &coded):
-		return coded.Message()
+		return rpcerr.TextOf(coded)
 	}
-	return err.Error()
+	return message.OfError(err)
 }
 
 // Commit must succeed before an operation makes a change that it cannot undo. Afterwards the task can no longer be cancelled, and the
@@ -298,7 +302,8 @@ func (h *Holder) Release(ctx context.Context, act cluster.ReleaseClaim) error {
 		return nil // it was registered after the agent had polled
 	}
 	if end == nil {
-		end = &pb.TaskEnd{Id: act.Task, Reason: "clusterd on its node was restarted, or had lost contact with the cluster"}
+		reason := catalog.ClusterdRestartedOrCutOff.With()
+		end = &pb.TaskEnd{Id: act.Task, Reason: reason.String(), CodedReason: messagepb.Of(reason)}
 	}
 	if _, err := h.Cluster.Propose(ctx, &pb.Command{Kind: &pb.Command_TaskEnd{TaskEnd: end}}); err != nil {
 		return err

@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"sync/atomic"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/sparse"
 	"quorate/protection"
 )
@@ -24,7 +24,7 @@ const (
 )
 
 // errVolume marks an error of the VM's own files.
-var errVolume = errors.New("cannot write to the volume")
+var errVolume = catalog.VolumeUnwritable.Err()
 
 // disk is the incomplete file of a disk.
 type disk struct {
@@ -154,7 +154,7 @@ func (c *copier) copyChunk(ctx context.Context, d disk, offset, length int64) er
 		c.due = time.Time{}
 	}
 	if err := sparse.WriteAt(d.file, data, offset); err != nil {
-		return fmt.Errorf("%w: %w", errVolume, err)
+		return catalog.WithCause.Err(errVolume, err)
 	}
 	c.position.Store(d.start + offset + length)
 	return nil
@@ -182,7 +182,7 @@ func (c *copier) syncAndCommit(p *pb.FillProgress) error {
 	p.Position = c.position.Load()
 	for _, d := range c.disks {
 		if err := d.file.Sync(); err != nil {
-			return fmt.Errorf("%w: %w", errVolume, err)
+			return catalog.WithCause.Err(errVolume, err)
 		}
 	}
 	err := c.commit(p)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/beneath"
+	"quorate/internal/catalog"
 	"quorate/internal/socket"
 	"quorate/internal/sshdir"
 	"quorate/internal/tempdir"
@@ -69,7 +69,7 @@ func openImportFiles(ctx context.Context, from *pb.ImportSource) (_ *importFiles
 			return nil, err
 		}
 		if err := d.serve(ctx, serving); err != nil {
-			return nil, fmt.Errorf("%s cannot be read: %w", d.name, err)
+			return nil, catalog.FileUnreadable.Err(d.name, err)
 		}
 	}
 	return files, nil
@@ -86,7 +86,7 @@ func reopenImage(path string, isDevice bool) (*os.File, error) {
 func openImage(ctx context.Context, name, path string, described *pb.ImportImage) (*qemuimg.Source, error) {
 	f, err := reopenImage(path, described.Device)
 	if err != nil {
-		return nil, fmt.Errorf("%s cannot be read: %w", name, cmp.Or(errors.Unwrap(err), err))
+		return nil, catalog.FileUnreadable.Err(name, cmp.Or(errors.Unwrap(err), err))
 	}
 	defer f.Close()
 	image := qemuimg.Image{Name: name, File: f, Offset: described.Offset, Size: described.Length, Raw: described.Raw}
@@ -124,7 +124,7 @@ func (d *importedDisk) serve(ctx, serving context.Context) error {
 	defer fail(nil)
 	go func() {
 		defer listening.Close()
-		fail(cmp.Or(d.image.Serve(serving, listening, callsAtOnce), errors.New("qemu-nbd has ended")))
+		fail(cmp.Or(d.image.Serve(serving, listening, callsAtOnce), catalog.QEMUNbdEnded.Err()))
 	}()
 	d.idle = make(chan *nbd.Client, callsAtOnce)
 	for _, conn := range d.conns {
@@ -141,10 +141,9 @@ func (d *importedDisk) serve(ctx, serving context.Context) error {
 func (d *importedDisk) checkUnchanged() error {
 	stamp, err := d.image.Stamp()
 	if err != nil {
-		return fmt.Errorf("%s cannot be read: %w", d.name, errors.Unwrap(err))
+		return catalog.FileUnreadable.Err(d.name, errors.Unwrap(err))
 	} else if stamp != d.stamp {
-		return fmt.Errorf("%s was changed after the import began: put the files back as they were, with their times, "+
-			"or delete the VM and import it again", d.name)
+		return catalog.ImportedFileChanged.Err(d.name)
 	}
 	d.checked.Store(time.Now().UnixNano())
 	return nil
@@ -154,7 +153,7 @@ func (d *importedDisk) checkUnchanged() error {
 func (f *importFiles) use(ctx context.Context, name string, maxAge time.Duration, do func(*nbd.Client, int64) error) error {
 	d := f.disks[name]
 	if d == nil {
-		return fmt.Errorf("the import has no disk %q", name)
+		return catalog.ImportLacksDisk.Err(name)
 	}
 	select {
 	case <-ctx.Done():
@@ -162,7 +161,7 @@ func (f *importFiles) use(ctx context.Context, name string, maxAge time.Duration
 	case client := <-d.idle:
 		err := do(client, d.size)
 		if d.idle <- client; err != nil {
-			return fmt.Errorf("%s cannot be read: %w", d.name, err)
+			return catalog.FileUnreadable.Err(d.name, err)
 		}
 	}
 	if time.Since(time.Unix(0, d.checked.Load())).Abs() < maxAge {

@@ -3,7 +3,6 @@ package fill
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/protection"
 )
@@ -49,7 +49,7 @@ func (w Worker) connect(ctx context.Context, machine string, from *pb.ImportSour
 		}
 	})
 	if !up {
-		return nil, fmt.Errorf("the imported files are read by %s, which is down: start it, or give the VM's node the same files", r.node)
+		return nil, catalog.ImportReaderDown.Err(r.node)
 	}
 	if r.call, r.done, err = w.ReadFrom(from.Node); err != nil {
 		return nil, err
@@ -72,10 +72,10 @@ func (r *remoteFiles) request(ctx context.Context, q *apipb.ImportReadRequest) (
 	q.Machine = r.machine
 	res, err := r.call(ctx, connect.NewRequest(q))
 	if coded, is := errors.AsType[*connect.Error](err); is {
-		err = errors.New(coded.Message())
+		err = rpcerr.TextOf(coded).Err()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("on %s: %w", r.node, err)
+		return nil, catalog.OnNodeWithCause.Err(r.node, err)
 	}
 	return res.Msg, nil
 }
@@ -89,7 +89,7 @@ func (r *remoteFiles) read(ctx context.Context, name string, offset, length int6
 		} else if res.Zeros {
 			res.Content = make([]byte, want)
 		} else if int64(len(res.Content)) != want {
-			return nil, fmt.Errorf("%s has sent %d bytes instead of %d", r.node, len(res.Content), want)
+			return nil, catalog.ImportShortRead.Err(r.node, len(res.Content), want)
 		}
 		data = append(data, res.Content...)
 	}
@@ -132,9 +132,9 @@ func (i *Imports) Read(ctx context.Context, db *replica.Database, node uint64, q
 	})
 	switch {
 	case from.GetNode() != node:
-		return nil, rpcerr.Refusedf("%s is not being imported from this node", q.Machine)
+		return nil, rpcerr.Refused(catalog.NotImportedFromHere.Err(q.Machine))
 	case q.Offset < 0 || q.Offset > protection.MaxDiskSize || q.Length < 0 || q.Length > mapSize || q.Length > chunkSize && !q.Map:
-		return nil, rpcerr.Invalidf("%d bytes at %d cannot be read at once", q.Length, q.Offset)
+		return nil, rpcerr.Invalid(catalog.ImportReadTooLarge.Err(q.Length, q.Offset))
 	}
 	served := i.acquire(q.Machine, from)
 	defer i.release(served)

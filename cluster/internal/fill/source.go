@@ -3,13 +3,13 @@ package fill
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"quorate/internal/catalog"
 	"quorate/protection"
 	"quorate/protection/store"
 )
@@ -27,7 +27,7 @@ const (
 	callsAtOnce = guestReadsAtOnce + 1
 )
 
-var errStalled = errors.New("their source has not responded")
+var errStalled = catalog.SourceHasNotResponded.Err()
 
 // images are the open disks of a source. Several goroutines may use them at once. A call may hang, whatever its context.
 type images interface {
@@ -43,7 +43,7 @@ type restorePoint struct{ *store.Opened }
 func (p restorePoint) image(name string) (protection.Image, error) {
 	i := slices.IndexFunc(p.Images, func(image protection.Image) bool { return image.Disk == name })
 	if i < 0 {
-		return protection.Image{}, fmt.Errorf("%w: the restore point has no disk %q", store.ErrDamaged, name)
+		return protection.Image{}, catalog.PointLacksDisk.Err(store.ErrDamaged, name)
 	}
 	return p.Images[i], nil
 }
@@ -105,7 +105,7 @@ type openImages struct {
 
 // within runs do, and waits for it until ctx is done or the limit has passed. A result that arrives later is passed to late.
 func within[T any](ctx context.Context, limit time.Duration, do func(context.Context) (T, error), late func(T)) (zero T, _ error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w for %v", errStalled, limit))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, catalog.CauseForTime.Err(errStalled, limit))
 	defer cancel()
 	var value T
 	done := make(chan error)

@@ -10,7 +10,6 @@ package fill
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
 	"quorate/internal/beneath"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
@@ -28,11 +28,11 @@ import (
 // Check returns an error if the cluster cannot run a VM before its disks are copied.
 func Check(db *replica.Database, bandwidth int64) (err error) {
 	if bandwidth < 0 {
-		return rpcerr.Invalidf("the bandwidth %d is negative: give bytes per second, or 0 for no limit", bandwidth)
+		return rpcerr.Invalid(catalog.BandwidthNegative.Err(bandwidth))
 	}
 	db.View(func(s *pb.State) { err = cluster.Has(s, cluster.FillFormat) })
 	if err != nil {
-		return rpcerr.Refusedf("a VM cannot start before its disks are copied: %w", err)
+		return rpcerr.Refused(catalog.EarlyStartImpossible.Err(err))
 	}
 	return nil
 }
@@ -106,10 +106,9 @@ func Await(ctx context.Context, db *replica.Database, name string, report func(*
 		_, merges := cluster.NextMerge(cp)
 		switch now := cp.GetFillProgress(); {
 		case !exists:
-			return fmt.Errorf("%s was deleted or renamed meanwhile", name)
+			return catalog.DeletedOrRenamed.Err(name)
 		case now.GetDamaged():
-			return fmt.Errorf("%s runs, but %s. It pauses when it reads that block: copy its new data out, "+
-				"delete it, and use another restore point", name, now.Fault)
+			return catalog.RunsWithDamagedBlock.Err(name, now.CodedFault.Text(now.Fault))
 		case cp.GetFill() == nil && (!merges && cp.GetWork() == 0 || cp.Fault != "" || cp.PostponedMs != 0):
 			return nil
 		case now != nil && !proto.Equal(now, reported):

@@ -2,7 +2,6 @@ package fill
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 
 	"google.golang.org/protobuf/proto"
@@ -11,6 +10,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/options"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 	"quorate/protection/store"
 )
 
@@ -31,5 +31,5 @@ func StoreOf(ctx context.Context, db *replica.Database, node options.Node, from 
 	case volume != "":
 		return store.New(store.Options{Dir: filepath.Join(node.StorageDir, volume, ReplicasFolder, from.Peer), Stall: Stall}), nil
 	}
-	return nil, fmt.Errorf("the cluster no longer has the backup target or peer %s: add it again", from.Target+from.Peer)
+	return nil, catalog.FillSourceRemoved.Err(from.Target, from.Peer)
 }

@@ -3,7 +3,6 @@ package fill
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,8 +14,10 @@ import (
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 	"quorate/internal/durable"
-	"quorate/internal/shell"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/socket"
 	"quorate/protection/export"
 	"quorate/protection/store"
@@ -129,7 +130,7 @@ func (w Worker) open(ctx context.Context, g *pb.Group, dir string) (images, erro
 	}
 	opened, err := st.Open(ctx, store.Reading{Machine: from.Directory, ID: from.Point, Identities: string(key)})
 	if errors.Is(err, store.ErrNeedsKey) {
-		err = fmt.Errorf("%w: give it with `clusterctl backup unlock %s --key-file FILE`", err, shell.Quote(g.Name))
+		err = catalog.KeyNeeded.Err(err, g.Name)
 	}
 	return restorePoint{opened}, err
 }
@@ -144,7 +145,7 @@ func (w Worker) serveAndCopy(ctx context.Context, c *copier, g *pb.Group, dir st
 	defer release()
 	// The VM may have been replaced since the database was read.
 	if index, err := (checkpoint.Server{}).Index(ctx, folder); err != nil || !proto.Equal(index.GetFill(), cp.Fill) {
-		return errors.Join(errors.New("the VM's directory does not match the database"), err)
+		return errors.Join(catalog.DirectoryDiffersFromDatabase.Err(), err)
 	}
 	start := int64(0)
 	for i, d := range cp.Disks {
@@ -185,9 +186,10 @@ func (c *copier) commitFault(err error) {
 	if err == nil || c.progress.GetFault() == err.Error() {
 		return
 	}
+	fault := message.OfError(err)
 	p := &pb.FillProgress{
 		Position: c.progress.GetPosition(), Done: c.progress.GetDone(), Total: c.progress.GetTotal(),
-		Fault: err.Error(), Damaged: errors.Is(err, store.ErrDamaged),
+		Fault: fault.String(), CodedFault: messagepb.Of(fault), Damaged: errors.Is(err, store.ErrDamaged),
 	}
 	if c.commit(p) == nil {
 		c.progress = p

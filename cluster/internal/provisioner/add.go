@@ -10,6 +10,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/quota"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
@@ -49,7 +50,7 @@ func (n *Node) checkAddable(ctx context.Context, name, folder string) (settings 
 	if process, err := n.Host.Lookup(ctx, name); err != nil {
 		return settings, err
 	} else if process != nil {
-		return settings, rpcerr.Refusedf("%s is running: a VM must be off when it is made highly available", name)
+		return settings, rpcerr.Refused(catalog.AddOfRunningVM.Err(name))
 	}
 	if n.NewIdentity { // before the settings are changed
 		if err := n.CheckReserved(ctx, name, ""); err != nil {

@@ -1,7 +1,6 @@
 package provisioner
 
 import (
-	"errors"
 	"maps"
 	"slices"
 
@@ -48,8 +47,8 @@ func HardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
 func CheckEmulated(s *pb.State, needs []string) error {
 	g := &pb.Group{Cards: &pb.Cards{Hardware: needs}}
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
-		if lacks := cluster.DevicesLacking(s, g, s.Nodes[id]); lacks != "" {
-			return connect.NewError(connect.CodeFailedPrecondition, errors.New(lacks))
+		if lacks := cluster.CodedDevicesLacking(s, g, s.Nodes[id]); !lacks.IsZero() {
+			return connect.NewError(connect.CodeFailedPrecondition, lacks.Err())
 		}
 	}
 	return nil

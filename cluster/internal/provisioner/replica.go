@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,9 +13,9 @@ import (
 	"quorate/cluster/agent"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/protection/store"
 	"quorate/resources"
 )
@@ -45,8 +44,7 @@ func (n *Node) CheckReserved(ctx context.Context, name, uuid string) error {
 		}
 		st, err := ReplicaStore(ctx, n.Member, p)
 		if err != nil {
-			return rpcerr.Refusedf("%s is the name of a replica from the cluster %s, which cannot be read now: %s",
-				name, p.Name, provision.Message(err))
+			return rpcerr.Refused(catalog.ReplicaNameUnchecked.Err(name, p.Name, provision.Message(err)))
 		}
 		// Right after a failover no restore point has arrived yet, and earlier versions did not record the
 		// UUID of the copy that they removed.
@@ -55,8 +53,7 @@ func (n *Node) CheckReserved(ctx context.Context, name, uuid string) error {
 			return nil
 		}
 	}
-	return rpcerr.Refusedf("the name %s is taken by the replica of a VM of the cluster %s: "+
-		"use another name, or end that replication with `clusterctl replica disable %s`", taken, p.Name, shell.Quote(taken))
+	return rpcerr.Refused(catalog.NameOfReplica.Err(taken, p.Name))
 }
 
 // ReplicaStore returns the store with a peer's restore points, and creates it if necessary.
@@ -64,7 +61,7 @@ func ReplicaStore(ctx context.Context, m *member.Member, p *pb.Peer) (*store.Sto
 	var err error
 	m.DB.View(func(s *pb.State) {
 		if v := s.Volumes[p.Volume]; v == nil {
-			err = fmt.Errorf("the volume %s, on which the replicas of %s are kept, is no longer in the cluster %s", p.Volume, p.Name, s.Cluster.Name)
+			err = catalog.ReplicaVolumeGone.Err(p.Volume, p.Name, s.Cluster.Name)
 		} else if state := v.Status[m.ID.NodeID].GetState(); state != "redirected" {
 			err = agent.NotDirect(p.Volume, state)
 		}

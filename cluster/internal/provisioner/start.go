@@ -2,7 +2,6 @@ package provisioner
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
@@ -12,8 +11,9 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 )
 
 // StartTimeout is how long a VM may take to start from its disks.
@@ -41,12 +41,11 @@ func Start(ctx context.Context, m *member.Member, r *apipb.VmStartRequest) (*api
 			g := s.Groups[r.Name]
 			switch {
 			case g == nil:
-				return false, rpcerr.NotFoundf("%s was removed in the meantime", r.Name)
+				return false, rpcerr.NotFound(catalog.RemovedMeanwhile.Err(r.Name))
 			case g.Saved.GetFault() != "":
-				return false, rpcerr.Refusedf("%s is saved, but its state cannot be restored: %s. The state is kept. To start the VM from its disk, "+
-					"run `clusterctl vm discard-state %s` first", g.Name, g.Saved.Fault, shell.Quote(g.Name))
+				return false, rpcerr.Refused(catalog.SavedStateUnusable.Err(g.Name, g.Saved.CodedFault.Text(g.Saved.Fault)))
 			case g.Desire != pb.Desire_DESIRE_STARTED:
-				return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was stopped in the meantime", g.Name))
+				return false, connect.NewError(connect.CodeAborted, catalog.VMStoppedMeanwhile.Err(g.Name))
 			}
 			return StartedHere(s, g)
 		})
@@ -54,7 +53,12 @@ func Start(ctx context.Context, m *member.Member, r *apipb.VmStartRequest) (*api
 			return nil, err
 		}
 	}
-	res := &apipb.VmStartResponse{Why: plan.Why, Warning: plan.Overcommit}
+	why := plan.CodedWhy.Or(plan.Why)
+	warning := plan.CodedOvercommit.Or(plan.Overcommit)
+	res := &apipb.VmStartResponse{
+		Why: why.String(), CodedWhy: messagepb.Of(why), Warning: warning.String(),
+		CodedWarning: messagepb.Of(warning),
+	}
 	m.DB.View(func(s *pb.State) { res.Node = cluster.NodeName(s, plan.Node) })
 	res.Group, err = m.GroupInfo(r.Name)
 	return res, err
@@ -67,7 +71,7 @@ func StartedHere(s *pb.State, g *pb.Group) (bool, error) {
 	}
 	failed := g.Status.State == pb.GroupState_GROUP_STATE_FAILED && g.Restarts > 0
 	if failed || g.Type == cluster.TypeRole && g.Status.State == pb.GroupState_GROUP_STATE_PAUSED {
-		return false, fmt.Errorf("%s does not start on %s: %s", g.Name, cluster.NodeName(s, g.Owner), g.Status.Detail)
+		return false, catalog.DoesNotStartOnNode.Err(g.Name, cluster.NodeName(s, g.Owner), g.Status.CodedDetail.Text(g.Status.Detail))
 	}
 	return g.Status.State == pb.GroupState_GROUP_STATE_ONLINE, nil
 }
@@ -85,13 +89,13 @@ func Unlock(ctx context.Context, m *member.Member, name, key string) error {
 	})
 	switch {
 	case key == "":
-		return rpcerr.Invalidf("the key is empty: name its file with --key-file")
+		return rpcerr.Invalid(catalog.KeyEmpty.Err())
 	case owner == 0:
-		return rpcerr.Refusedf("no disks of a VM %q are being copied, so no key is needed: see `clusterctl task list`", name)
+		return rpcerr.Refused(catalog.KeyNotNeeded.Err(name))
 	case owner == m.ID.NodeID:
 		return m.SetFillKey(name, key)
 	case access.CallerOf(ctx).Role == access.Node:
-		return rpcerr.Refusedf("%s has just moved to another node: repeat the command", name)
+		return rpcerr.Refused(catalog.VMJustMoved.Err(name))
 	}
 	there, done, err := m.ClusterOf(owner)
 	if err != nil {

@@ -3,7 +3,6 @@ package provisioner
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -14,9 +13,9 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/fill"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/protection/store"
 	"quorate/resources"
 	"quorate/resources/vm"
@@ -73,7 +72,7 @@ func (n *Node) Available(volume string, need int64) (int64, error) {
 // Displace implements provision.Node.
 func (n *Node) Displace(old provision.Target) (cleanUp func(context.Context) error, err error) {
 	if path, user := n.UsedByOthers(old.Name, old.Folder); path != "" {
-		return nil, rpcerr.Refusedf("%s uses %s, which would be replaced with %s: give it a file of its own first", user, path, old.Name)
+		return nil, rpcerr.Refused(catalog.UsedPathWouldBeReplaced.Err(user, path, old.Name))
 	}
 	place := member.PlaceOf(old.Folder)
 	return func(ctx context.Context) error {
@@ -97,7 +96,7 @@ func (n *Node) CheckOrigin(ctx context.Context, origin *pb.FillSource) error {
 	known := false
 	n.View(func(s *pb.State) { known = s.BackupTargets[origin.Target] != nil || s.Peers[origin.Peer] != nil })
 	if !known {
-		return fmt.Errorf("the cluster no longer has the backup target or peer %s: add it again", origin.Target+origin.Peer)
+		return catalog.FillSourceRemoved.Err(origin.Target, origin.Peer)
 	}
 	st, err := fill.StoreOf(ctx, n.DB, n.Server.Opt, origin)
 	if err == nil {
@@ -107,11 +106,9 @@ func (n *Node) CheckOrigin(ctx context.Context, origin *pb.FillSource) error {
 		return nil
 	}
 	if origin.Peer != "" {
-		return fmt.Errorf("their restore point %s from %s no longer exists: use another one, from `clusterctl replica points %s`",
-			origin.Point, origin.Peer, shell.Quote(origin.Directory))
+		return catalog.ReplicaPointGone.Err(origin.Point, origin.Peer, origin.Directory)
 	}
-	return fmt.Errorf("their restore point %s is no longer in %s: restore another one, from `clusterctl backup list`",
-		origin.Point, origin.Target)
+	return catalog.BackupPointGone.Err(origin.Point, origin.Target)
 }
 
 // checkImportedFiles checks only files that this node has to read by itself, and without ssh.
@@ -120,7 +117,7 @@ func (n *Node) checkImportedFiles(ctx context.Context, from *pb.ImportSource) er
 		return nil
 	}
 	if err := fill.CheckImport(ctx, from); err != nil && ctx.Err() == nil {
-		return fmt.Errorf("the imported files are gone or changed: put them back, or import the VM again: %w", err)
+		return catalog.ImportedFilesGone.Err(err)
 	}
 	return nil
 }
@@ -129,9 +126,9 @@ func (n *Node) checkImportedFiles(ctx context.Context, from *pb.ImportSource) er
 func BuildError(err error) error {
 	switch {
 	case errors.Is(err, vm.ErrExists):
-		return rpcerr.Refusedf("%w", err)
+		return rpcerr.Refused(err)
 	case errors.Is(err, vm.ErrSpec):
-		return rpcerr.Invalidf("%w", err)
+		return rpcerr.Invalid(err)
 	}
 	return agent.Unfit(err)
 }

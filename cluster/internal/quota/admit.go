@@ -2,7 +2,6 @@ package quota
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -15,8 +14,8 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 )
 
 // Keeper has the reservations of the calls that this node is serving. The zero value is ready for use.
@@ -113,9 +112,7 @@ func CheckPriority(m *member.Member, name string, tags []string, priority pb.Pri
 	if q == nil {
 		return nil
 	}
-	return rpcerr.Refusedf("%s cannot have the priority %s, because the quota of the tag %q allows at most %s: "+
-		"use `clusterctl group set %s --priority %[4]s`, or ask an administrator of the cluster",
-		name, cluster.PriorityOf(priority), q.Tag, cluster.PriorityOf(*q.Priority), shell.Quote(name))
+	return rpcerr.Refused(catalog.QuotaLimitsPriority.Err(name, cluster.PriorityOf(priority), q.Tag, cluster.PriorityOf(*q.Priority)))
 }
 
 // Joins notes that a VM is about to become highly available. At the end of the call it gets the highest priority that its quotas allow,
@@ -163,7 +160,7 @@ func release(m *member.Member, tokens []uint64) error {
 	}
 	_, err := m.Propose(m.Ctx, &pb.Command{Kind: &pb.Command_QuotaRelease{QuotaRelease: &pb.QuotaRelease{Tokens: slices.Clone(tokens)}}})
 	if err != nil {
-		return fmt.Errorf("release reservations of quotas: %w", err)
+		return catalog.QuotaReleaseFailed.Err(err)
 	}
 	return nil
 }

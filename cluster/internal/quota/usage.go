@@ -14,8 +14,9 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/quantity"
-	"quorate/internal/shell"
 )
 
 // Size is what VMs take of a quota.
@@ -80,18 +81,16 @@ func check(quotas []*pb.Quota, before []machine, r *pb.QuotaReservation) error {
 	for _, q := range quotas {
 		was, _ := usedBy(before, q.Tag)
 		will, _ := usedBy(after, q.Tag)
-		exceeded := func(what string, limit, was, will int64, text func(int64) string) error {
+		exceeded := func(what message.Text, limit, was, will int64, text func(int64) string) error {
 			if limit == 0 || will <= limit || will == was {
 				return nil
 			}
-			return fmt.Errorf("%s needs %s more of the quota for %s of the tag %q, which is %s, and %s of that are in use: "+
-				"free some, or ask an administrator of the cluster to raise it with `clusterctl quota set %s`",
-				r.Machine, text(will-was), what, q.Tag, text(limit), text(was), shell.Quote(q.Tag))
+			return catalog.QuotaExceeded.Err(r.Machine, text(will-was), what, q.Tag, text(limit), text(was))
 		}
 		if err := cmp.Or(
-			exceeded("memory", q.GetMemoryMib(), was.MemoryMiB, will.MemoryMiB, mib),
-			exceeded("vCPUs", q.GetCpus(), was.CPUs, will.CPUs, count),
-			exceeded("disk space", q.GetDisk(), was.Disk, will.Disk, quantity.Text),
+			exceeded(catalog.NounMemory.With(), q.GetMemoryMib(), was.MemoryMiB, will.MemoryMiB, mib),
+			exceeded(catalog.NounVcpus.With(), q.GetCpus(), was.CPUs, will.CPUs, count),
+			exceeded(catalog.NounDiskSpace.With(), q.GetDisk(), was.Disk, will.Disk, quantity.Text),
 		); err != nil {
 			return err
 		}

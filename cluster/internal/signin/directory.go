@@ -15,6 +15,7 @@ import (
 	"quorate/cluster/internal/signin/ldap"
 	"quorate/cluster/internal/signin/throttle"
 	"quorate/cluster/names"
+	"quorate/internal/catalog"
 )
 
 // AccountName returns the name that a user of a directory has in the cluster. No other name of a user can
@@ -119,10 +120,10 @@ func (t *trial) askDirectory(ctx context.Context, d *pb.UserDirectory) (*pb.Acco
 		place = t.usualPlace(func(hash []byte) bool { return known.GetSubject() == u.Subject && hasPlace(known, hash) })
 	})
 	if u.Disabled {
-		return nil, fmt.Errorf("%w: the account is disabled or has expired", ldap.ErrPassword)
+		return nil, catalog.AccountDisabled.Err(ldap.ErrPassword)
 	}
 	if !t.reserve(throttle.Limit{Key: throttle.KeyOf("entry", d.Name, u.Subject, place), Failures: maxUserFailures}) {
-		return nil, fmt.Errorf("%w: the password was not sent, because too many sign-ins have failed", ldap.ErrPassword)
+		return nil, catalog.PasswordNotSent.Err(ldap.ErrPassword)
 	}
 	groups, err := conn.GroupsOf(u)
 	if err == nil {
@@ -135,7 +136,7 @@ func (t *trial) askDirectory(ctx context.Context, d *pb.UserDirectory) (*pb.Acco
 func (t *trial) finishInDirectory(ctx context.Context, d *pb.UserDirectory, a *pb.Account, current bool) (res Result, err error) {
 	invisible := func(r rune) bool { return !unicode.IsPrint(r) }
 	if len(a.Name) > maxName || len(a.Subject) > 4*maxName || strings.HasSuffix(a.Name, `\`) || strings.ContainsFunc(a.Name, invisible) {
-		return res, fmt.Errorf("the name %.80q is empty, is too long or has invisible characters: change it in the directory", a.Name)
+		return res, catalog.DirectoryNameInvalid.Err(fmt.Sprintf("%.80q", a.Name))
 	}
 	a.Groups = cluster.MappedGroups(d, a.Groups)
 	hadRole := false // the sign-in of such a user is recorded, so that the user's other sessions end

@@ -16,10 +16,11 @@ import (
 	"quorate/cluster/internal/signin/oidc"
 	"quorate/cluster/internal/signin/throttle"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 )
 
 // ErrProvider means that a sign-in with OpenID Connect has failed. The error that wraps it has the reason.
-var ErrProvider = errors.New("the sign-in with the provider has failed")
+var ErrProvider = catalog.ProviderSignInFailed.Err()
 
 // providerTime is how long the configuration of a provider is cached.
 const providerTime = time.Hour
@@ -70,7 +71,7 @@ func (s *Service) provider(ctx context.Context, m *member.Member, name string) (
 	var d *pb.UserDirectory
 	m.DB.View(func(state *pb.State) { d = proto.CloneOf(cluster.UserDirectoryNamed(state, name)) })
 	if d.GetOidc() == nil {
-		return p, fmt.Errorf("%w: there is no provider %.80q", ErrProvider, name)
+		return p, catalog.NoSuchProvider.Err(ErrProvider, fmt.Sprintf("%.80q", name))
 	}
 	s.providers.mu.Lock()
 	p = s.providers.all[d.Name]
@@ -84,7 +85,7 @@ func (s *Service) provider(ctx context.Context, m *member.Member, name string) (
 	}
 	if err != nil { // anybody can ask for this, so the details are only logged
 		s.log.Warn("cannot use a directory for a sign-in", zap.String("directory", d.Name), zap.Error(err))
-		return p, fmt.Errorf("%w: %s cannot be reached; local users can still sign in", ErrProvider, d.Name)
+		return p, catalog.ProviderUnreachable.Err(ErrProvider, d.Name)
 	}
 	s.providers.mu.Lock()
 	defer s.providers.mu.Unlock()
@@ -138,7 +139,7 @@ func (s *Service) FinishWithProvider(ctx context.Context, from Origin, flow oidc
 			log = log.With(zap.String("claims", id.Claims))
 		}
 		log.Warn("a sign-in with OpenID Connect has failed", zap.String("directory", flow.Directory), zap.Error(err))
-		return res, fmt.Errorf("%w: %w", ErrProvider, err)
+		return res, catalog.WithCause.Err(ErrProvider, err)
 	}
 	t.found = AccountName(p.directory.Name, id.Name)
 	found := &pb.Account{Name: t.found, Subject: id.Subject, Groups: id.Groups}

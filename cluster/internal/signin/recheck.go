@@ -16,6 +16,9 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/signin/ldap"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // SessionTime is the lifetime of a session in the console.
@@ -89,7 +92,9 @@ func (s *Service) recheckDirectory(m *member.Member, d *pb.UserDirectory, users 
 	for _, a := range users {
 		change, err := &pb.AccountRecheck{Name: a.Name, Stamp: a.Stamp}, connectErr
 		if err == nil {
-			change.Groups, change.Reason, err = lookUpAgain(conn, d, a)
+			var reason message.Text
+			change.Groups, reason, err = lookUpAgain(conn, d, a)
+			change.Reason, change.CodedReason = messagepb.Split(reason)
 		}
 		if err != nil {
 			if failure, unchecked[a.Name] = err, o.since[a.Name]; unchecked[a.Name].IsZero() {
@@ -98,7 +103,7 @@ func (s *Service) recheckDirectory(m *member.Member, d *pb.UserDirectory, users 
 			if time.Since(unchecked[a.Name]) < s.OutageGrace {
 				continue
 			}
-			change.Reason = "the directory could not confirm the account for too long"
+			change.Reason, change.CodedReason = messagepb.Split(catalog.AccountUnconfirmed.With())
 		}
 		if slices.Equal(change.Groups, a.Groups) {
 			continue
@@ -111,27 +116,26 @@ func (s *Service) recheckDirectory(m *member.Member, d *pb.UserDirectory, users 
 	if failure == nil {
 		o.reported = false
 	} else if !o.reported {
-		o.reported = warn(m, "directory-unreachable", d.Name, fmt.Sprintf(
-			"the directory %s cannot confirm its users, who will be signed out in %.0f minutes unless it recovers: %s",
-			d.Name, s.OutageGrace.Minutes(), oneLine(failure))) == nil
+		o.reported = warn(m, d.Name,
+			catalog.DirectoryUnreachable.With(d.Name, fmt.Sprintf("%.0f", s.OutageGrace.Minutes()), oneLine(failure))) == nil
 	}
 }
 
 // lookUpAgain returns the groups of a user that have a role, or the reason why the user has no access.
-func lookUpAgain(conn *ldap.Conn, d *pb.UserDirectory, a *pb.Account) (groups []string, reason string, err error) {
+func lookUpAgain(conn *ldap.Conn, d *pb.UserDirectory, a *pb.Account) (groups []string, reason message.Text, err error) {
 	u, err := conn.FindAgain(strings.TrimPrefix(a.Name, d.Name+`\`), a.Subject)
 	switch {
 	case errors.Is(err, ldap.ErrNoUser):
-		return nil, "the directory no longer has the user", nil
+		return nil, catalog.UserGoneFromDirectory.With(), nil
 	case errors.Is(err, ldap.ErrAmbiguous):
-		return nil, "several entries of the directory have the user's name", nil
+		return nil, catalog.UserAmbiguousInDirectory.With(), nil
 	case err != nil:
-		return nil, "", err
+		return nil, message.Text{}, err
 	case u.ExpiryUnknown && time.Since(time.UnixMilli(a.SignedInMs)) > SessionTime: // only a bind reveals an expiry
-		return nil, "the directory does not say when the account expires", nil
+		return nil, catalog.ExpiryUnknown.With(), nil
 	case u.Disabled:
-		return nil, "the account is disabled or has expired in the directory", nil
+		return nil, catalog.DisabledInDirectory.With(), nil
 	}
 	groups, err = conn.GroupsOf(u)
-	return cluster.MappedGroups(d, groups), "", err
+	return cluster.MappedGroups(d, groups), message.Text{}, err
 }

@@ -12,6 +12,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/signin/credential"
 	"quorate/cluster/replica"
+	"quorate/internal/catalog"
 )
 
 // finish checks the second factor of a user whose first one was right, and records the sign-in.
@@ -77,7 +78,7 @@ func (t *trial) checkCode(ctx context.Context, record *pb.AccountSignIn) error {
 // NewSecondFactor returns a second factor and its recovery codes, if code is the current one of key.
 func NewSecondFactor(key, code string) (factor *pb.SecondFactor, recoveryCodes []string, err error) {
 	if !credential.ValidKey(key) {
-		return nil, nil, errors.New("the key must be 20 random bytes in base32")
+		return nil, nil, catalog.SecondFactorKeyInvalid.Err()
 	}
 	factor = &pb.SecondFactor{Key: key, UsedStep: credential.StepOfCode(key, code, time.Now())}
 	if factor.UsedStep == 0 {

@@ -3,7 +3,6 @@ package signin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -14,6 +13,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 )
 
 // Sessions is the part of Service that tells the console which of its correctly signed cookies are still valid.
@@ -46,9 +46,9 @@ func (s Session) record() *pb.Session {
 
 // Reasons for which a session is not valid.
 var (
-	errEnded       = errors.New("the session was ended")
-	errIdle        = errors.New("the session was not used for too long")
-	errProvisional = errors.New("the quorum is back: sign in again, and set up a second factor")
+	errEnded       = catalog.SessionEnded.Err()
+	errIdle        = catalog.SessionIdle.Err()
+	errProvisional = catalog.QuorumIsBack.Err()
 )
 
 // NewSession returns a session that begins now, without its ID and credential.

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
-	"fmt"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -14,6 +12,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/signin/ldap"
 	"quorate/cluster/internal/signin/oidc"
+	"quorate/internal/catalog"
 )
 
 const (
@@ -25,8 +24,7 @@ const (
 // ChangeSettings applies a request to a directory, which has only a name if it is new. It does not connect.
 func ChangeSettings(d *pb.UserDirectory, r *apipb.DirectorySetRequest) (err error) {
 	if size := proto.Size(r); size > maxSettings {
-		return fmt.Errorf("the settings have %d bytes, and at most %d are allowed: give only the directory's own CA certificate",
-			size, maxSettings)
+		return catalog.DirectorySettingsTooLarge.Err(size, maxSettings)
 	}
 	if r.Ca != nil {
 		if d.Ca, err = onlyCertificates(*r.Ca); err != nil {
@@ -39,7 +37,7 @@ func ChangeSettings(d *pb.UserDirectory, r *apipb.DirectorySetRequest) (err erro
 	isOIDC := d.Oidc != nil || len(in.Scopes) > 0 || in.Issuer+in.ClientId+in.NameClaim+in.GroupsClaim != ""
 	switch {
 	case isLDAP == isOIDC:
-		return errors.New("a directory has either --server and --bind-user for LDAP, or --issuer and --client-id for OpenID Connect")
+		return catalog.DirectoryKindUnclear.Err()
 	case isLDAP:
 		return changeLDAP(d, in)
 	}
@@ -55,7 +53,7 @@ func onlyCertificates(text string) (string, error) {
 		}
 	}
 	if out == nil && text != "" {
-		return "", errors.New("the CA file contains no certificate: export the CA's certificate in PEM or DER")
+		return "", catalog.CAFileEmpty.Err()
 	}
 	return string(out), nil
 }
@@ -93,11 +91,11 @@ func changeLDAP(d *pb.UserDirectory, in *apipb.DirectoryInfo) error {
 	const nameCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-"
 	switch {
 	case len(s.Servers) == 0 || len(s.Servers) > maxServers:
-		return fmt.Errorf("the directory has %d servers: name 1 to %d with --server", len(s.Servers), maxServers)
+		return catalog.DirectoryServerCount.Err(len(s.Servers), maxServers)
 	case s.BindUser == "" || d.Secret == "":
-		return errors.New("name an account that may read the directory with --bind-user, and its password with --secret-file")
+		return catalog.BindUserMissing.Err()
 	case strings.Trim(s.UserAttribute, nameCharacters) != "": // the attribute becomes part of search filters
-		return fmt.Errorf("%q is not the name of an attribute, such as uid or mail", s.UserAttribute)
+		return catalog.AttributeInvalid.Err(s.UserAttribute)
 	}
 	return nil
 }
@@ -110,7 +108,7 @@ func changeOIDC(d *pb.UserDirectory, in *apipb.DirectoryInfo) error {
 		return err
 	}
 	if s.Issuer != "" && !oidc.SameIssuer(s.Issuer, issuer) { // the IDs of users and groups are unique only within an issuer
-		return fmt.Errorf("the issuer of %s cannot be changed: add another directory for %s", d.Name, issuer)
+		return catalog.IssuerFixed.Err(d.Name, issuer)
 	}
 	s.Issuer = cmp.Or(s.Issuer, issuer)
 	s.ClientId = typedOr(in.ClientId, s.ClientId)
@@ -119,7 +117,7 @@ func changeOIDC(d *pb.UserDirectory, in *apipb.DirectoryInfo) error {
 		s.Scopes = words(in.Scopes)
 	}
 	if s.ClientId == "" {
-		return errors.New("give the ID that the cluster has at the provider with --client-id")
+		return catalog.ClientIDMissing.Err()
 	}
 	return nil
 }

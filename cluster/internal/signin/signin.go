@@ -11,7 +11,6 @@ package signin
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"sync"
 	"time"
 
@@ -24,24 +23,23 @@ import (
 	"quorate/cluster/internal/signin/oidc"
 	"quorate/cluster/internal/signin/throttle"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 )
 
 // Reasons for which a sign-in fails. Before the password is known to be right, they do not depend on whether
 // the user exists.
 var (
-	ErrWrong       = errors.New("the name or the password is wrong, or the user is disabled")
-	ErrUnreachable = errors.New("the name or the password is wrong, or the directory cannot be reached: local users can still sign in, " +
-		"and users of another directory with its name in front of theirs")
-	ErrWrongCode = errors.New("the code is wrong or was already used: enter the next one, or a recovery code")
-	ErrTooMany   = errors.New("too many sign-ins have failed: wait 15 minutes, or use a computer from which you have signed in before")
-	ErrBusy      = errors.New("too many sign-ins are in progress: try again")
-	ErrNoRole    = errors.New("your account has no role in this cluster: ask an administrator")
-	ErrNoQuorum  = errors.New("this node has no quorum, so only local users can sign in, and not with a recovery code")
-	ErrLocked    = errors.New("your second factor is locked after too many wrong codes: enter a recovery code, or have an " +
-		"administrator or root on a node run `clusterctl user set NAME --unlock`")
-	ErrWrongNewCode    = errors.New("the code is wrong: enter the current one, and check the clock of the phone")
-	ErrPasswordExpired = errors.New("your password has expired or must be changed: change it in the directory first")
-	ErrRestricted      = errors.New("the directory does not let you sign in at this time or from here: ask its administrator")
+	ErrWrong           = catalog.WrongNameOrPassword.Err()
+	ErrUnreachable     = catalog.WrongPasswordOrDirectoryDown.Err()
+	ErrWrongCode       = catalog.CodeWrongOrUsed.Err()
+	ErrTooMany         = catalog.TooManyFailedSignIns.Err()
+	ErrBusy            = catalog.TooManySignIns.Err()
+	ErrNoRole          = catalog.AccountWithoutRole.Err()
+	ErrNoQuorum        = catalog.SignInWithoutQuorum.Err()
+	ErrLocked          = catalog.SecondFactorLocked.Err()
+	ErrWrongNewCode    = catalog.CodeWrong.Err()
+	ErrPasswordExpired = catalog.PasswordExpired.Err()
+	ErrRestricted      = catalog.SignInRestricted.Err()
 )
 
 const (
@@ -112,7 +110,7 @@ func (s *Service) Run(m *member.Member) {
 func (s *Service) member() (*member.Member, error) {
 	m, err := s.joined()
 	if m == nil && err == nil {
-		err = errors.New("this server is in no cluster")
+		err = catalog.ServerInNoCluster.Err()
 	}
 	return m, err
 }

@@ -10,6 +10,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -31,7 +32,7 @@ func TestADayOfFailuresMakesFewEvents(t *testing.T) {
 		s := &summary{wake: make(chan struct{}, 1)}
 		ctx, cancel := context.WithCancel(t.Context())
 		var events []string
-		go s.summarize(ctx, "s1", func(text string) error { events = append(events, text); return nil })
+		go s.summarize(ctx, "s1", func(text message.Text) error { events = append(events, text.String()); return nil })
 		for i := range 24 * 60 {
 			s.add("", fmt.Sprintf("192.0.2.%d:1", i%200))
 			<-time.After(time.Minute)

@@ -3,16 +3,15 @@ package signin
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
-	"quorate/cluster"
-	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/notes"
 	"quorate/cluster/internal/signin/throttle"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 const (
@@ -30,51 +29,52 @@ type summary struct {
 
 	mu             sync.Mutex
 	count          int
-	users, sources []string
+	users, sources []message.Text
 }
 
 func (s *summary) add(user, address string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := func(all []string, one string) []string {
+	list := func(all []message.Text, one message.Text) []message.Text {
 		switch {
-		case slices.Contains(all, one) || len(all) > maxListed:
+		case slices.Contains(message.Strings(all), one.String()) || len(all) > maxListed:
 			return all
 		case len(all) == maxListed:
-			one = "others"
+			one = catalog.Others.With()
 		}
 		return append(all, one)
 	}
 	s.count++
-	s.users, s.sources = list(s.users, cmp.Or(user, "an unknown name")), list(s.sources, throttle.SourceOf(address))
+	s.users, s.sources = list(s.users, cmp.Or(catalog.UserName.With(user), catalog.UnknownName.With())),
+		list(s.sources, message.Plain(throttle.SourceOf(address)))
 	signal(s.wake)
 }
 
 // take returns the text of an event, or "" if nothing has failed.
-func (s *summary) take(node string) string {
+func (s *summary) take(node string) message.Text {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.count == 0 {
-		return ""
+		return message.Text{}
 	}
-	what := "a sign-in"
+	what := catalog.OneSignIn.With()
 	if s.count > 1 {
-		what = fmt.Sprintf("%d sign-ins", s.count)
+		what = catalog.SignIns.With(s.count)
 	}
-	text := fmt.Sprintf("%s failed on %s: as %s; from %s", what, node, strings.Join(s.users, ", "), strings.Join(s.sources, ", "))
+	text := catalog.SignInsFailed.With(what, node, message.Join(s.users, ", "), message.Join(s.sources, ", "))
 	s.count, s.users, s.sources = 0, nil, nil
 	return text
 }
 
 // summarize calls record with the text of each event, until the context ends. It repeats a failed call.
-func (s *summary) summarize(ctx context.Context, node string, record func(text string) error) {
+func (s *summary) summarize(ctx context.Context, node string, record func(message.Text) error) {
 	pause, quietSince := minEventPause, time.Now()
 	for receive(ctx, s.wake) {
 		if time.Since(quietSince) >= pause {
 			pause = minEventPause
 		}
 		text := s.take(node)
-		if text == "" {
+		if text.IsZero() {
 			continue
 		}
 		for record(text) != nil && receive(ctx, time.After(minEventPause)) {
@@ -85,11 +85,10 @@ func (s *summary) summarize(ctx context.Context, node string, record func(text s
 }
 
 func (s *Service) recordFailures(m *member.Member) {
-	s.summary.summarize(m.Ctx, m.ID.NodeName, func(text string) error { return warn(m, "sign-in-failed", m.ID.NodeName, text) })
+	s.summary.summarize(m.Ctx, m.ID.NodeName, func(text message.Text) error { return warn(m, m.ID.NodeName, catalog.SignInFailed.With(text)) })
 }
 
-func warn(m *member.Member, kind, subject, text string) error {
-	note := &pb.Note{Level: cluster.Warning, Kind: kind, Subject: subject, Text: text}
-	_, err := m.Propose(m.Ctx, &pb.Command{Kind: &pb.Command_Note{Note: note}})
+func warn(m *member.Member, subject string, event message.Text) error {
+	_, err := m.Propose(m.Ctx, notes.Command(subject, event))
 	return err
 }

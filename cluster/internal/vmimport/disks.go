@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"quorate/internal/catalog"
 	"quorate/internal/image"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/resources/vm"
 	"quorate/resources/vm/appliance"
 	"quorate/resources/vm/qemuimg"
@@ -43,7 +43,7 @@ func (p piece) isImage() bool {
 // images returns an image for each disk of a VM, and adds to m.Left what is doubtful about them.
 func (i *importer) images(m *appliance.Machine) ([]vm.Image, error) {
 	if len(m.Disks) > maxImportFiles {
-		return nil, rpcerr.Refusedf("%s describes %d disks, which no VM can have", i.from.name, len(m.Disks))
+		return nil, rpcerr.Refused(catalog.TooManyImportedDisks.Err(i.from.name, len(m.Disks)))
 	}
 	images := make([]vm.Image, len(m.Disks))
 	if i.from == nil {
@@ -184,17 +184,15 @@ func (i *importer) find(d appliance.Disk, foreign bool, taken []*inputFile) (img
 	pieces, err := i.piecesOf(name, d)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && i.from.members != nil:
-		return img, nil, rpcerr.Refusedf("%s is incomplete: it lacks the disk %s", i.from.name, d.File)
+		return img, nil, rpcerr.Refused(catalog.ApplianceLacksDisk.Err(i.from.name, d.File))
 	case errors.Is(err, fs.ErrNotExist):
-		return img, nil, rpcerr.Refusedf("the disk %s is not in the directory of %s: copy it there, or name it too, "+
-			"as in `clusterctl vm import %s %s`", d.File, i.from.name, shell.Quote(i.from.name), shell.Quote(d.File))
+		return img, nil, rpcerr.Refused(catalog.DiskNotBesideDescriptor.Err(d.File, i.from.name))
 	case err != nil:
-		return img, nil, rpcerr.Refusedf("the disk %s of %s: %w", d.File, i.from.name, err)
+		return img, nil, rpcerr.Refused(catalog.ImportedDiskWithCause.Err(d.File, i.from.name, err))
 	}
 	first := pieces[0]
 	if slices.ContainsFunc(taken, first.in.is) || slices.ContainsFunc(i.used, func(u usedFile) bool { return u.name == name }) {
-		return img, nil, rpcerr.Refusedf("the disk %s is missing: %s is another disk of the VM. Name the disks that are in other "+
-			"directories too, as in `clusterctl vm import %s %s`", d.File, first.name, shell.Quote(i.from.name), shell.Quote(d.File))
+		return img, nil, rpcerr.Refused(catalog.ImportedDiskMissing.Err(d.File, first.name, i.from.name))
 	}
 	return i.use(d, name, pieces)
 }
@@ -217,10 +215,9 @@ func (i *importer) use(d appliance.Disk, name string, pieces []piece) (img vm.Im
 		}
 		return img, nil, nil
 	case d.Packed != "" && d.Packed != "gzip" && !slices.Contains(formatsByExtension, "."+string(kind)):
-		return img, nil, rpcerr.Refusedf("the disk %s of %s is compressed with %s, but appliances may use only gzip: unpack the disk, "+
-			"and name it too", d.File, i.from.name, d.Packed)
+		return img, nil, rpcerr.Refused(catalog.DiskCompressionUnsupported.Err(d.File, i.from.name, d.Packed))
 	case first.size == 0:
-		return img, nil, rpcerr.Refusedf("%s is empty: export the VM again", first.name)
+		return img, nil, rpcerr.Refused(catalog.ImportedFileEmpty.Err(first.name))
 	case first.in == i.from:
 		return vm.Image{Name: first.name, File: first.in.file, Offset: first.offset, Size: first.size}, nil, nil
 	}
@@ -238,7 +235,7 @@ func (i *importer) piecesOf(name string, d appliance.Disk) (pieces []piece, err 
 		p, err := i.lookUp(chunkName(name, n))
 		if errors.Is(err, fs.ErrNotExist) && n > 0 {
 			if _, gap := i.lookUp(chunkName(name, n+1)); gap == nil || size < d.FileSize {
-				return nil, fmt.Errorf("it is incomplete: its chunks have %d bytes, and %s is missing. Transfer it again", size, chunkName(name, n))
+				return nil, catalog.ChunkMissing.Err(size, chunkName(name, n))
 			}
 			return pieces, nil
 		}
@@ -246,12 +243,11 @@ func (i *importer) piecesOf(name string, d appliance.Disk) (pieces []piece, err 
 		case err != nil:
 			return nil, err
 		case n >= maxChunks:
-			return nil, fmt.Errorf("it has more than %d chunks: join them with cat, and name the result too", maxChunks)
+			return nil, catalog.TooManyChunks.Err(maxChunks)
 		case n > 0 && d.ChunkSize == 0 && (p.size > pieces[0].size || p.isImage()):
-			return nil, fmt.Errorf("it is missing, and %s does not continue %s: export the VM again without snapshots", p.name, pieces[n-1].name)
+			return nil, catalog.ParentDiskMissing.Err(p.name, pieces[n-1].name)
 		case n > 0 && pieces[n-1].size != cmp.Or(d.ChunkSize, pieces[0].size):
-			return nil, fmt.Errorf("%s has %d bytes instead of %d: transfer it again", pieces[n-1].name, pieces[n-1].size,
-				cmp.Or(d.ChunkSize, pieces[0].size))
+			return nil, catalog.ChunkSizeWrong.Err(pieces[n-1].name, pieces[n-1].size, cmp.Or(d.ChunkSize, pieces[0].size))
 		}
 		pieces, size = append(pieces, p), size+p.size
 	}
@@ -304,10 +300,9 @@ func (i *importer) match(disks []appliance.Disk) ([]*inputFile, error) {
 		case len(alike) == len(missing):
 			assign(alike, missing)
 		case len(alike) < len(all):
-			return nil, rpcerr.Refusedf("%d disks of %s have the name of %s: name all of them, in their order", len(all), i.from.name, g.name)
+			return nil, rpcerr.Refused(catalog.DisksShareName.Err(len(all), i.from.name, g.name))
 		case len(all) > 0 || len(i.machines) == 1 || !isKnown(g): // otherwise it belongs to another VM of the appliance
-			return nil, rpcerr.Refusedf("%s is not a disk of the VM that %s describes: leave it out, or if the disks have new names, name "+
-				"all of them in their order", alike[len(alike)-1].name, i.from.name)
+			return nil, rpcerr.Refused(catalog.DiskNotDescribed.Err(alike[len(alike)-1].name, i.from.name))
 		}
 	}
 	return named, nil

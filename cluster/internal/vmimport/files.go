@@ -15,9 +15,10 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/names"
 	"quorate/internal/beneath"
+	"quorate/internal/catalog"
 	"quorate/internal/image"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/resources"
 	"quorate/resources/vm/appliance"
 )
@@ -65,7 +66,7 @@ func (i *importer) end() {
 // read opens the files, and parses the one that describes VMs. Disks without a description make a VM with no other settings.
 func (i *importer) read(files []string) (err error) {
 	if len(files) == 0 || len(files) > maxImportFiles {
-		return rpcerr.Invalidf("name the files of one VM: there are %d, and at most %d are allowed", len(files), maxImportFiles)
+		return rpcerr.Invalid(catalog.ImportFileCount.Err(len(files), maxImportFiles))
 	}
 	for _, name := range files {
 		g, err := i.open(name)
@@ -75,9 +76,9 @@ func (i *importer) read(files []string) (err error) {
 		found, err := g.describe()
 		switch {
 		case err != nil:
-			return rpcerr.Refusedf("%s: %w", name, err)
+			return rpcerr.Refused(catalog.WithCause.Err(name, err))
 		case found != nil && i.from != nil:
-			return rpcerr.Refusedf("%s and %s both describe a VM: import them one at a time", i.from.name, name)
+			return rpcerr.Refused(catalog.TwoDescriptors.Err(i.from.name, name))
 		case found != nil:
 			i.from, i.machines = g, found
 		default:
@@ -88,7 +89,7 @@ func (i *importer) read(files []string) (err error) {
 		return err
 	}
 	if len(i.disks) == 0 {
-		return rpcerr.Refusedf("%s names itself as its data file: it is damaged", files[0])
+		return rpcerr.Refused(catalog.FileNamesItself.Err(files[0]))
 	}
 	first := filepath.Base(i.disks[0].name)
 	m := appliance.Machine{
@@ -117,10 +118,10 @@ func (i *importer) choose(name string) (appliance.Machine, error) {
 		at = slices.IndexFunc(i.machines, func(m appliance.Machine) bool { return resources.SameLabel(names.Clean(m.Name), names.Clean(name)) })
 	}
 	if at < 0 {
-		return appliance.Machine{}, rpcerr.Invalidf("the files have no VM %q: choose one of %q with --vm", name, i.names())
+		return appliance.Machine{}, rpcerr.Invalid(catalog.NoSuchVMInFiles.Err(name, fmt.Sprintf("%q", i.names())))
 	}
-	if why := i.machines[at].Refusal; why != "" {
-		return appliance.Machine{}, rpcerr.Refusedf("%s: %s", i.from.name, why)
+	if why := message.Plain(i.machines[at].Refusal); !why.IsZero() {
+		return appliance.Machine{}, rpcerr.Refused(catalog.WithCause.Err(i.from.name, why))
 	}
 	return i.machines[at], nil
 }
@@ -137,14 +138,14 @@ func (i *importer) open(name string) (*inputFile, error) {
 		return nil, err
 	}
 	if g.file, err = beneath.Reopen(named, os.O_RDONLY); err != nil {
-		return nil, rpcerr.Refusedf("%s cannot be read: %w", name, errors.Unwrap(err))
+		return nil, rpcerr.Refused(catalog.FileUnreadable.Err(name, errors.Unwrap(err)))
 	}
 	i.close = append(i.close, g.file)
 	if info, err := g.file.Stat(); err != nil || info.IsDir() {
-		return nil, cmp.Or(err, rpcerr.Refusedf("%s is a directory: name the files in it", name))
+		return nil, cmp.Or(err, rpcerr.Refused(catalog.FileIsDirectory.Err(name)))
 	}
 	if g.size, err = g.file.Seek(0, io.SeekEnd); err != nil { // works for devices too
-		return nil, rpcerr.Refusedf("%s is neither a file nor a disk", name)
+		return nil, rpcerr.Refused(catalog.NeitherFileNorDisk.Err(name))
 	}
 	// The oldest format of tar has no signature, and a damaged archive must not become a raw disk either.
 	if g.kind, err = image.Of(g.file, g.size); g.kind == image.Raw && strings.EqualFold(filepath.Ext(name), ".ova") {
@@ -154,7 +155,7 @@ func (i *importer) open(name string) (*inputFile, error) {
 		g.members, err = image.Members(g.file, g.size)
 	}
 	if err != nil {
-		return nil, agent.Unfit(fmt.Errorf("%s: %w", name, err))
+		return nil, agent.Unfit(catalog.WithCause.Err(name, err))
 	}
 	return g, nil
 }
@@ -169,25 +170,21 @@ func (g *inputFile) describe() ([]appliance.Machine, error) {
 			return !strings.EqualFold(filepath.Ext(m.Name), ".ovf") || strings.HasPrefix(filepath.Base(m.Name), "._")
 		})
 		if len(all) == 0 && len(g.members) > 0 && g.members[0].Name == "ova.xml" {
-			return nil, errors.New("it is an export of XenServer or XCP-ng (XVA), which has its disks in small pieces: export the VM " +
-				"as an OVA file, or its disks as VHD files")
+			return nil, catalog.XVAUnsupported.Err()
 		} else if len(all) == 0 {
-			return nil, errors.New("the archive has no OVF descriptor: unpack it, and import the disks in it")
+			return nil, catalog.ArchiveWithoutDescriptor.Err()
 		} else if len(all) > 1 {
-			return nil, fmt.Errorf("the archive has several OVF descriptors, such as %q and %q: unpack it, and import one of them",
-				all[0].Name, all[1].Name)
+			return nil, catalog.ArchiveWithDescriptors.Err(all[0].Name, all[1].Name)
 		}
 		g.descriptor = all[0]
 	case ext == ".ova" && slices.Contains([]image.Kind{"gzip", "xz", "zstd", "bzip2"}, g.kind):
-		return nil, fmt.Errorf("the whole appliance is compressed: unpack it with `%s -dc < %s > plain.ova`, and import that",
-			g.kind, shell.Quote(g.name))
+		return nil, catalog.ApplianceCompressed.Err(g.kind, g.name)
 	case g.kind != image.Raw:
 		return nil, nil
 	case slices.Contains([]string{".vmcx", ".vmrs", ".vmgs"}, ext):
-		return nil, errors.New("Hyper-V settings cannot be read: import the VM's disks (VHDX), and specify the rest with --memory, " +
-			"--cpus and --os")
+		return nil, catalog.HypervSettingsUnreadable.Err()
 	case ext == ".vmem", ext == ".vswp":
-		return nil, errors.New("it is the memory of a VMware VM and not a disk: import the VMX file")
+		return nil, catalog.VmwareMemoryFile.Err()
 	case strings.HasSuffix(strings.ToLower(g.name), "-ctk.vmdk"):
 		return nil, nil // withoutParts leaves it out
 	}

@@ -11,8 +11,10 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
 	"quorate/internal/choice"
 	"quorate/internal/image"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 	"quorate/resources/vm/appliance"
@@ -21,12 +23,12 @@ import (
 // override applies the caller's hardware to a description, and adds the NICs that bare disks do not specify.
 func override(m *appliance.Machine, r *apipb.VmImportRequest) (err error) {
 	h := cmp.Or(r.Hardware, &apipb.VmHardware{})
-	word := func(key, text string, known []string) string {
+	word := func(key message.Text, text string, known []string) string {
 		if text == "" || err != nil {
 			return ""
 		}
 		if text, err = choice.Of(text, known); err != nil {
-			err = fmt.Errorf("%s: %w", key, err)
+			err = catalog.WithCause.Err(key, err)
 		}
 		return text
 	}
@@ -35,14 +37,14 @@ func override(m *appliance.Machine, r *apipb.VmImportRequest) (err error) {
 		m.CPUs, m.Sockets = int(r.Cpus), 0
 	}
 	m.Sockets, m.Description = cmp.Or(int(h.Sockets), m.Sockets), cmp.Or(h.Description, m.Description)
-	m.Boot = cmp.Or(word("boot", h.Boot, vm.BootOrders), m.Boot)
-	m.System = cmp.Or(word("os", cmp.Or(h.Os, r.Os), vm.Systems), m.System)
-	if clock := word("clock", h.Clock, vm.Clocks); clock != "" {
+	m.Boot = cmp.Or(word(catalog.NounBoot.With(), h.Boot, vm.BootOrders), m.Boot)
+	m.System = cmp.Or(word(catalog.NounOs.With(), cmp.Or(h.Os, r.Os), vm.Systems), m.System)
+	if clock := word(catalog.NounClock.With(), h.Clock, vm.Clocks); clock != "" {
 		m.LocalClock = clock == vm.LocalClock
 	} else if m.ClockAssumed {
 		m.LocalClock = m.System == appliance.Windows
 	}
-	if firmware := word("firmware", cmp.Or(h.Firmware, r.Firmware), vm.Firmwares); firmware != "" {
+	if firmware := word(catalog.NounFirmware.With(), cmp.Or(h.Firmware, r.Firmware), vm.Firmwares); firmware != "" {
 		m.UEFI, m.FirmwareAssumed = firmware == vm.UEFI, false
 	}
 	if h.SecureBoot != nil {
@@ -60,12 +62,12 @@ func override(m *appliance.Machine, r *apipb.VmImportRequest) (err error) {
 			m.Cards = append(m.Cards, appliance.Card{Network: c.Network})
 		}
 	}
-	if bus := word("disk bus", h.DiskBus, vm.DiskBuses); bus != "" {
+	if bus := word(catalog.NounDiskBus.With(), h.DiskBus, vm.DiskBuses); bus != "" {
 		for i := range m.Disks {
 			m.Disks[i].Bus = bus
 		}
 	}
-	if model := word("card", h.CardModel, vm.CardModels); model != "" {
+	if model := word(catalog.NounCard.With(), h.CardModel, vm.CardModels); model != "" {
 		for i := range m.Cards {
 			m.Cards[i].VirtIO = model == vm.VirtIO
 		}
@@ -81,19 +83,18 @@ func overrideSettings(m *member.Member, s *vm.Settings, files *importer, r *apip
 		return err
 	}
 	if h.GetSecureBoot() && s.Firmware != vm.UEFI {
-		return rpcerr.Invalidf("--secure-boot needs UEFI, but the VM has a BIOS: add --firmware uefi if its disk can boot that way")
+		return rpcerr.Invalid(catalog.SecureBootNeedsUEFI.Err())
 	}
 	if len(s.Disks) == 0 {
-		return rpcerr.Invalidf("nothing to boot from: %s describes no disk that can be imported. Create the VM with `clusterctl vm create`",
-			files.from.name)
+		return rpcerr.Invalid(catalog.NothingToBoot.Err(files.from.name))
 	}
 	s.CPUModel, s.Tags, s.MaxMemoryMiB, s.MaxCPUs = provisioner.CPUModelFor(r.CpuModel), checked.Tags, checked.MaxMemoryMiB, checked.MaxCPUs
 	if err := checked.AddOtherSettings(s); err != nil {
-		return rpcerr.Invalidf("%w", err)
+		return rpcerr.Invalid(err)
 	}
 	if h.GetOnShutdown() != "" {
 		if s.OnShutdown, err = choice.Of(h.GetOnShutdown(), vm.ShutdownActs); err != nil {
-			return rpcerr.Invalidf("on shutdown: %w", err)
+			return rpcerr.Invalid(catalog.OnShutdownInvalid.Err(err))
 		}
 	}
 	if h.GetDrivers() != "" {
@@ -160,7 +161,7 @@ func findDisk(disks []appliance.Disk, images []vm.Image, name string) (int, erro
 		files = append(files, d.File)
 	}
 	if len(found) != 1 {
-		return 0, rpcerr.Invalidf("--boot-disk %q matches %d disks: name one of %q", name, len(found), files)
+		return 0, rpcerr.Invalid(catalog.BootDiskAmbiguous.Err(name, len(found), fmt.Sprintf("%q", files)))
 	}
 	return found[0], nil
 }

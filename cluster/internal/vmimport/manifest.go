@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"quorate/cluster/api/apipb"
+	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm/appliance"
 )
@@ -57,7 +58,7 @@ func (i *importer) manifest() (digests map[string][]byte, name string, err error
 	}
 	var text []byte
 	if err == nil && p.size > appliance.MaxText {
-		err = fmt.Errorf("it has more than %d bytes", appliance.MaxText)
+		err = catalog.TextTooLong.Err(appliance.MaxText)
 	} else if err == nil {
 		text, err = io.ReadAll(p.reader())
 	}
@@ -65,8 +66,7 @@ func (i *importer) manifest() (digests map[string][]byte, name string, err error
 		digests, err = appliance.ParseManifest(text)
 	}
 	if err != nil {
-		return nil, "", rpcerr.Refusedf("the manifest %s of %s cannot be read: %w. Transfer it again, or add --skip-manifest",
-			name, i.from.name, err)
+		return nil, "", rpcerr.Refused(catalog.ManifestUnreadable.Err(name, i.from.name, err))
 	}
 	return digests, name, nil
 }
@@ -106,7 +106,7 @@ func (i *importer) checksums(res *apipb.VmImportResponse) (sums []checksum, err 
 			}
 		}
 		if next := chunkName(u.name, len(u.pieces)); listed > 0 && digests[next] != nil {
-			return nil, rpcerr.Refusedf("%s is incomplete: it lacks %s, which its manifest lists. Transfer it again", i.from.name, next)
+			return nil, rpcerr.Refused(catalog.ManifestFileMissing.Err(i.from.name, next))
 		}
 		if listed < len(u.pieces) && !add(u.name, u.pieces...) {
 			res.Left = append(res.Left, fmt.Sprintf("the checksum of %s, which the manifest lacks: the disk is not checked", u.name))
@@ -130,7 +130,7 @@ func verify(ctx context.Context, sums []checksum, progress func(done, total int6
 			for from, left := p.reader(), p.size; left > 0; {
 				n, err := io.ReadFull(from, buf[:min(int64(len(buf)), left)])
 				if err = errors.Join(err, ctx.Err()); err != nil {
-					return fmt.Errorf("compare %s with the manifest: %w", p.name, err)
+					return catalog.ManifestComparisonFailed.Err(p.name, err)
 				}
 				h.Write(buf[:n])
 				left, done = left-int64(n), done+int64(n)
@@ -138,8 +138,7 @@ func verify(ctx context.Context, sums []checksum, progress func(done, total int6
 			}
 		}
 		if got := h.Sum(nil); !bytes.Equal(got, sum.digest) {
-			return rpcerr.Refusedf("%s differs from the manifest of the appliance, which has the checksum %x instead of %x: transfer it "+
-				"again. If you have changed it on purpose, add --skip-manifest", sum.pieces[0].name, sum.digest, got)
+			return rpcerr.Refused(catalog.ManifestMismatch.Err(sum.pieces[0].name, fmt.Sprintf("%x", sum.digest), fmt.Sprintf("%x", got)))
 		}
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
 	"quorate/cluster/names"
+	"quorate/internal/catalog"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
@@ -100,7 +101,7 @@ func describeImport(res *apipb.VmImportResponse, was appliance.Machine, s vm.Set
 func placeFor(ctx context.Context, m *member.Member, s *vm.Settings, r *apipb.VmImportRequest) (volume string, err error) {
 	s.Name = cmp.Or(r.Name, names.Clean(s.Name))
 	if err := vm.CheckName(s.Name); err != nil {
-		return "", rpcerr.Invalidf("%w. Choose another one with --name", err)
+		return "", rpcerr.Invalid(catalog.ChooseAnotherName.Err(err))
 	}
 	if volume, err = provisioner.VolumeFor(m, r.Volume); err != nil {
 		return "", err
@@ -124,7 +125,7 @@ func connectCards(m *member.Member, s *vm.Settings, chosen []*apipb.ImportNetwor
 	}
 	for _, c := range chosen {
 		if c.From != "" && !slices.ContainsFunc(cards, func(n appliance.Card) bool { return resources.SameLabel(n.Network, c.From) }) {
-			return rpcerr.Invalidf("the VM has no NIC on %q", c.From)
+			return rpcerr.Invalid(catalog.NoNICOnNetwork.Err(c.From))
 		}
 	}
 	for i := range s.Networks {

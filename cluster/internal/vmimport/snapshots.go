@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"quorate/cluster/agent"
+	"quorate/internal/catalog"
 	"quorate/internal/image"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm/appliance"
@@ -29,12 +30,12 @@ func (i *importer) withoutParts(disks []*inputFile) ([]*inputFile, error) {
 	parts := map[string]bool{}
 	for at, g := range disks {
 		if first := slices.IndexFunc(disks[:at], g.is); first >= 0 {
-			return nil, rpcerr.Invalidf("%s and %s are the same file: name each disk once", disks[first].name, g.name)
+			return nil, rpcerr.Invalid(catalog.SameFileTwice.Err(disks[first].name, g.name))
 		}
 		for n, layer := range slices.Concat([]*inputFile{g}, i.parentsOf(g)) {
 			d, err := image.ReadVMDK(layer.file, layer.size)
 			if err != nil {
-				return nil, agent.Unfit(fmt.Errorf("%s: %w", layer.name, err))
+				return nil, agent.Unfit(catalog.WithCause.Err(layer.name, err))
 			} else if d == nil {
 				break
 			}
@@ -51,8 +52,7 @@ func (i *importer) withoutParts(disks []*inputFile) ([]*inputFile, error) {
 		if parents := i.parentsOf(g); len(parents) > 0 && i.from == nil {
 			base := parents[len(parents)-1].path
 			if other := owners[base]; other != nil {
-				return nil, rpcerr.Refusedf("%s and %s are different snapshots of one disk: import the VMX file, which names the current one",
-					other.name, g.name)
+				return nil, rpcerr.Refused(catalog.SnapshotsOfOneDisk.Err(other.name, g.name))
 			}
 			owners[base] = g
 		}
@@ -109,11 +109,9 @@ func (i *importer) checkLatest(g *inputFile, m *appliance.Machine) error {
 		}
 		switch {
 		case ext == ".avhdx", ext == ".avhd":
-			return rpcerr.Refusedf("%s has only an old state of the disk: the newer data is in the checkpoint %s next to it. %s. "+
-				"To import the old state, move %s to another directory", g.name, name, image.MergeInHyperV, own)
+			return rpcerr.Refused(catalog.NewerHypervCheckpoint.Err(g.name, name, own))
 		case ext == ".vmdk" && snapshotNumber.MatchString(strings.TrimSuffix(name, filepath.Ext(name))):
-			return rpcerr.Refusedf("%s has only an old state of the disk: the newer data is in the snapshot %s next to it. Import the VMX "+
-				"file, or name the latest snapshot. To import the old state, move the later snapshots to another directory", g.name, name)
+			return rpcerr.Refused(catalog.NewerVmwareSnapshot.Err(g.name, name))
 		}
 		m.Left = append(m.Left, fmt.Sprintf("the changes to %s that are in %s, which is based on it", g.name, name))
 	}
@@ -131,8 +129,7 @@ func (i *importer) checkVirtualBoxSnapshots(g *inputFile) error {
 			isChild = id != "" && parent == id || strings.EqualFold(image.ParentName(other.file, other.size), filepath.Base(g.path))
 		})
 		if isChild {
-			return rpcerr.Refusedf("%s has only an old state of the disk: the newer data is in the snapshot %s next to it. %s. "+
-				"To import the old state, move %s to another directory", g.name, name, image.MergeInVirtualBox, filepath.Base(g.path))
+			return rpcerr.Refused(catalog.NewerVirtualboxSnapshot.Err(g.name, name, filepath.Base(g.path)))
 		}
 	}
 	return nil

@@ -2,8 +2,6 @@ package vmimport
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"path/filepath"
 	"slices"
 
@@ -16,9 +14,9 @@ import (
 	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
 	"quorate/internal/beneath"
+	"quorate/internal/catalog"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
-	"quorate/internal/shell"
 	"quorate/internal/sshdir"
 	"quorate/resources/vm"
 	"quorate/resources/vm/qemuimg"
@@ -40,9 +38,9 @@ type source struct {
 // Plan implements provision.Source.
 func (s *source) Plan(ctx context.Context, to provision.Target) (plan provision.Plan, err error) {
 	plan = provision.Plan{
-		Origin: "the imported VM", Identity: &s.settings, MayShare: true,
-		IfShared: "leave --start out, and then run `clusterctl vm add " + shell.Quote(to.Name) + " --new-identity`",
-		IfFull:   "free some space, choose another volume with --volume, or leave --start out if the images have much less data",
+		Origin: catalog.TheImportedVM.With(), Identity: &s.settings, MayShare: true,
+		IfShared: catalog.ImportIdentityAdvice.With(to.Name),
+		IfFull:   catalog.ImportSpaceAdvice.With(),
 	}
 	if s.request.Check {
 		return plan, verify(ctx, s.sums, func(int64, int64) {})
@@ -79,14 +77,13 @@ func (s *source) Build(ctx context.Context, to provision.Target, commit func() e
 // checkEarlyImport returns an error if an imported VM cannot run before its disks are copied.
 func checkEarlyImport(ctx context.Context, m *member.Member, r *apipb.VmImportRequest, images []vm.Image) error {
 	if at := slices.IndexFunc(images, func(i vm.Image) bool { return i.Packed != nil }); at >= 0 {
-		return rpcerr.Refusedf("%s is compressed or in chunks, and must be unpacked before a VM can run from it: leave --start out",
-			images[at].Name)
+		return rpcerr.Refused(catalog.PackedImageCannotStart.Err(images[at].Name))
 	}
 	if r.Remote != "" && !agent.ByRoot(ctx, false) {
-		return connect.NewError(connect.CodePermissionDenied, errors.New("only root on a node can import over ssh"))
+		return connect.NewError(connect.CodePermissionDenied, catalog.SSHImportNeedsRoot.Err())
 	} else if r.Remote != "" {
 		if err := sshdir.CheckURL(r.Remote); err != nil {
-			return rpcerr.Invalidf("%w", err)
+			return rpcerr.Invalid(err)
 		}
 	}
 	return fill.Check(m.DB, r.Start.Bandwidth)
@@ -117,10 +114,9 @@ func (s *source) describeFill(ctx context.Context) (need int64, err error) {
 		need += stored
 	}
 	if err := fill.CheckImport(ctx, from); err != nil && from.Remote != "" {
-		return 0, rpcerr.Refusedf("clusterd on %s must be able to reconnect by itself, so root there needs a key without a passphrase for that "+
-			"computer (see ssh-copy-id(1)): %w", s.m.ID.NodeName, err)
+		return 0, rpcerr.Refused(catalog.SSHKeyNeeded.Err(s.m.ID.NodeName, err))
 	} else if err != nil {
-		return 0, rpcerr.Refusedf("the VM cannot run from its files, so leave --start out: %w", err)
+		return 0, rpcerr.Refused(catalog.CannotRunFromFiles.Err(err))
 	}
 	return need, nil
 }
@@ -140,7 +136,7 @@ func describeImage(ctx context.Context, image vm.Image) (d *pb.ImportImage, stor
 		return nil, 0, err
 	}
 	if err := opened.Check(ctx); err != nil {
-		return nil, 0, fmt.Errorf("image %s: %w", image.Name, err)
+		return nil, 0, catalog.ImageWithCause.Err(image.Name, err)
 	}
 	d.Thin = opened.Stored() < opened.Size()
 	return d, opened.Stored(), nil

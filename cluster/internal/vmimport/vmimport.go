@@ -20,8 +20,9 @@ import (
 	"quorate/cluster/internal/fill"
 	"quorate/cluster/internal/provisioner"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/provision"
-	"quorate/internal/shell"
 )
 
 // Meter begins to record the progress of the copy for a VM. over is called at its end.
@@ -51,11 +52,9 @@ func Run(ctx context.Context, m *member.Member, r *apipb.VmImportRequest, meter 
 	case err != nil:
 		return nil, err
 	case result.NotAdded != nil:
-		return nil, fmt.Errorf("%s was created, but its disks are not copied until `clusterctl vm add %s` succeeds: %s",
-			name, shell.Quote(name), provision.Message(result.NotAdded))
+		return nil, catalog.CreatedButNotCopied.Err(name, provision.Message(result.NotAdded))
 	case result.NotStarted != nil:
-		return nil, fmt.Errorf("%s was imported, and its disks are being copied, but it has not started: %s",
-			name, provision.Message(result.NotStarted))
+		return nil, catalog.ImportedButNotStarted.Err(name, provision.Message(result.NotStarted))
 	case !request.Start:
 		return res, nil
 	}
@@ -69,9 +68,10 @@ func Run(ctx context.Context, m *member.Member, r *apipb.VmImportRequest, meter 
 
 // requestFor returns the wish for an imported VM. Only one that starts at once is made highly available.
 func requestFor(r *apipb.VmImportRequest, name, volume string) provision.Request {
+	detail := catalog.TaskToVolume.With(volume)
 	return provision.Request{
-		Task: &pb.TaskBegin{Operation: pb.Operation_OPERATION_IMPORT, Machine: name, Detail: "to " + volume},
-		Name: name, Volume: volume, IfTaken: "choose another name with --name",
+		Task: &pb.TaskBegin{Operation: pb.Operation_OPERATION_IMPORT, Machine: name, Detail: detail.String(), CodedDetail: messagepb.Of(detail)},
+		Name: name, Volume: volume, IfTaken: catalog.ImportNameAdvice.With(),
 		HighlyAvailable: r.Start != nil, Start: r.Start != nil,
 	}
 }

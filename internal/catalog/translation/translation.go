@@ -1,7 +1,8 @@
 // Package translation has the sentences of package catalog in other languages. A language is one file here, named by its BCP 47 tag.
 //
 // In a file, "sentences" has a template (message.Template) for each code, and for CODE#means and CODE#remedy. It needs no types, and may
-// have its placeholders in any order. "words" has the values of the type word, and the separators of lists.
+// have its placeholders in any order. "words" has the values of the type word, the separators of lists, and the fixed
+// reasons of packages csv and quorum.
 package translation
 
 import (

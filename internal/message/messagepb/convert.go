@@ -93,7 +93,11 @@ const prefix = "coded_"
 
 // IsCoded reports whether a field has the code of another field's sentence.
 func IsCoded(f protoreflect.FieldDescriptor) bool {
-	return f.Message() != nil && f.Message().FullName() == "quorate.Message" && strings.HasPrefix(string(f.Name()), prefix)
+	value := f
+	if f.IsMap() {
+		value = f.MapValue()
+	}
+	return value.Message() != nil && value.Message().FullName() == "quorate.Message" && strings.HasPrefix(string(f.Name()), prefix)
 }
 
 // CodedField returns the field that has the code of a field's sentence, or nil.
@@ -101,14 +105,14 @@ func CodedField(f protoreflect.FieldDescriptor) protoreflect.FieldDescriptor {
 	return f.ContainingMessage().Fields().ByName(prefix + f.Name())
 }
 
-// Change replaces each text of m that can have a code, but not those of the messages within m.
+// Change replaces each text of m that can have a code, but not those of its maps or of the messages within m.
 func Change(m proto.Message, change func(message.Text) message.Text) {
 	in := m.ProtoReflect()
 	fields := in.Descriptor().Fields()
 	for i := range fields.Len() {
 		field := fields.Get(i)
 		coded := CodedField(field)
-		if coded == nil || !in.Has(field) {
+		if coded == nil || field.IsMap() || !in.Has(field) {
 			continue
 		}
 		if field.IsList() {

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"quorate/internal/catalog"
 	"quorate/internal/choice"
+	"quorate/internal/message"
 	"quorate/resources/vm"
 )
 
@@ -29,7 +31,7 @@ func (c AddCard) apply(s, running *vm.Settings) error {
 	}
 	model, err := choice.Of(cmp.Or(c.Model, model), vm.CardModels)
 	if err != nil {
-		return fmt.Errorf("the model %w", err)
+		return catalog.NICModelInvalid.Err(err)
 	}
 	slot, err := freeSlot(*s, running, vm.VirtIO)
 	s.Networks = append(s.Networks, vm.Network{Name: c.Network, MAC: c.MAC, Model: model, VLAN: c.VLAN, Slot: slot})
@@ -54,7 +56,7 @@ func (c SetCard) apply(s, _ *vm.Settings) error {
 	set(&n.Disconnected, c.Disconnected)
 	if c.Model != nil {
 		if n.Model, err = choice.Of(*c.Model, vm.CardModels); err != nil {
-			return fmt.Errorf("the model %w", err)
+			return catalog.NICModelInvalid.Err(err)
 		}
 	}
 	return nil
@@ -93,9 +95,9 @@ func cardNamed(s *vm.Settings, text string) (*vm.Network, error) {
 	case len(at) == 1:
 		return at[0], nil
 	case len(at) > 1:
-		return nil, fmt.Errorf("several of its NICs are connected to %s: name one by its address, as in %s", text, strings.Join(all, ", "))
+		return nil, catalog.NICAmbiguous.Err(text, message.ListOf(all, ", "))
 	case len(all) == 0:
-		return nil, fmt.Errorf("it has no NICs")
+		return nil, catalog.NoNics.Err()
 	}
-	return nil, fmt.Errorf("it has no NIC %q: its NICs are %s", text, strings.Join(all, ", "))
+	return nil, catalog.NoSuchNIC.Err(text, message.ListOf(all, ", "))
 }

@@ -8,18 +8,17 @@
 package changes
 
 import (
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"quorate/internal/catalog"
 	"quorate/internal/vmsetting"
 	"quorate/resources/vm"
 )
 
 // ErrRefused means that a VM cannot be changed as requested. Nothing was changed.
-var ErrRefused = errors.New("the VM cannot be changed like this")
+var ErrRefused = catalog.ChangeInvalid.Err()
 
 // A Change is a modification of a VM.
 type Change interface {
@@ -41,7 +40,7 @@ func With(s vm.Settings, c Change, running *vm.Settings) (vm.Settings, error) {
 		s, err = vm.Parse(text) // parsing accepts all notations of the values, and validates them
 	}
 	if err != nil {
-		return vm.Settings{}, fmt.Errorf("%w: %w", ErrRefused, err)
+		return vm.Settings{}, catalog.WithCause.Err(ErrRefused, err)
 	}
 	return s, nil
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/vmsetting"
 	"quorate/resources/vm"
 )
@@ -92,14 +94,14 @@ func cardTexts(all ...vm.Settings) (texts []map[string]string, order []string) {
 }
 
 // sizeText is a size in the largest unit in which it is a whole number.
-func sizeText(bytes int64) string {
+func sizeText(bytes int64) message.Text {
 	for _, u := range []struct {
 		name string
 		size int64
 	}{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}} {
 		if bytes >= u.size && bytes%u.size == 0 {
-			return fmt.Sprintf("%d %s", bytes/u.size, u.name)
+			return catalog.KeyWithCause.With(bytes/u.size, u.name)
 		}
 	}
-	return fmt.Sprintf("%d bytes", bytes)
+	return catalog.Bytes.With(bytes)
 }

@@ -2,11 +2,11 @@ package changes
 
 import (
 	"cmp"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"quorate/internal/catalog"
 	"quorate/internal/choice"
 	"quorate/resources/vm"
 )
@@ -41,10 +41,10 @@ func (c AddDisk) apply(s, running *vm.Settings) error {
 	}
 	bus, err := choice.Of(cmp.Or(c.Bus, bus), vm.DiskBuses)
 	if err != nil {
-		return fmt.Errorf("the bus %w", err)
+		return catalog.BusInvalid.Err(err)
 	}
 	if slices.ContainsFunc(s.Disks, func(d vm.Disk) bool { return filepath.Clean(d.Path) == filepath.Clean(c.Path) }) {
-		return fmt.Errorf("%s is already one of its disks", c.Path)
+		return catalog.AlreadyADisk.Err(c.Path)
 	}
 	slot, err := freeSlot(*s, running, bus)
 	s.Disks = append(s.Disks, vm.Disk{
@@ -64,9 +64,9 @@ func freeSlot(s vm.Settings, running *vm.Settings, bus string) (int, error) {
 		return slot, nil
 	}
 	if running != nil && s.FreeSlot(bus) != 0 {
-		return 0, fmt.Errorf("all slots for %s are taken by devices that it keeps until its next start: stop and start it first", bus)
+		return 0, catalog.SlotsTakenUntilRestart.Err(bus)
 	}
-	return 0, fmt.Errorf("all its slots for %s are taken: remove a device", bus)
+	return 0, catalog.SlotsTaken.Err(bus)
 }
 
 // SetDisk gives a disk other limits, or another bus from the next start of the VM.
@@ -87,14 +87,14 @@ func (c SetDisk) apply(s, running *vm.Settings) error {
 	set(&d.MaxThroughput, c.MaxThroughput)
 	set(&d.NoBackup, c.NoBackup)
 	if d.NoBackup && !slices.ContainsFunc(s.Disks, func(d vm.Disk) bool { return !d.NoBackup && busOf(d) != vm.Flash }) {
-		return fmt.Errorf("%s is the last of its disks that is backed up: take the VM out of its schedules instead", d.Path)
+		return catalog.LastBackedUpDisk.Err(d.Path)
 	}
 	if OnlyLimits(c) {
 		return nil
 	}
 	bus, err := choice.Of(c.Bus, vm.DiskBuses)
 	if err != nil {
-		return fmt.Errorf("the bus %w", err)
+		return catalog.BusInvalid.Err(err)
 	}
 	if busOf(*d) == bus {
 		return nil
@@ -148,10 +148,10 @@ func (c RemoveDisk) apply(s, running *vm.Settings) error {
 		return err
 	}
 	if c.Delete && !filepath.IsLocal(d.Path) && !c.annexed {
-		return fmt.Errorf("%s is not in the VM's directory: remove the disk without its file, and delete the file by hand", d.Path)
+		return catalog.DiskOutsideDirectory.Err(d.Path)
 	}
 	if running != nil && len(running.Disks) > 0 && running.Disks[0].Path == d.Path {
-		return fmt.Errorf("it runs from %s: stop it first", d.Path)
+		return catalog.RunsFromDisk.Err(d.Path)
 	}
 	s.Disks = slices.DeleteFunc(s.Disks, func(other vm.Disk) bool { return other.Path == d.Path })
 	return nil
@@ -161,7 +161,7 @@ func (c RemoveDisk) apply(s, running *vm.Settings) error {
 // the extension.
 func diskNamed(s *vm.Settings, text string) (*vm.Disk, error) {
 	if text = strings.TrimSpace(text); text == "" {
-		return nil, fmt.Errorf("name one of its disks: %s", diskPaths(s))
+		return nil, catalog.DiskNameMissing.Err(diskPaths(s))
 	}
 	base := filepath.Base(text)
 	for _, same := range []func(path string) bool{
@@ -181,10 +181,10 @@ func diskNamed(s *vm.Settings, text string) (*vm.Disk, error) {
 		if len(found) == 1 {
 			return found[0], nil
 		} else if len(found) > 1 {
-			return nil, fmt.Errorf("%q could be several of its disks: write the path as it is in %s", text, diskPaths(s))
+			return nil, catalog.DiskAmbiguous.Err(text, diskPaths(s))
 		}
 	}
-	return nil, fmt.Errorf("it has no disk %q: its disks are %s", text, diskPaths(s))
+	return nil, catalog.NoSuchVMDisk.Err(text, diskPaths(s))
 }
 
 // DiskNamed returns the disk that a user names.

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"quorate/internal/beneath"
+	"quorate/internal/catalog"
 	"quorate/internal/durable"
-	"quorate/internal/shell"
 	"quorate/resources/vm"
 )
 
@@ -36,11 +36,11 @@ func (c AddDisk) completed(folder string, s vm.Settings) (AddDisk, error) {
 	base := filepath.Base(c.Path)
 	if !filepath.IsLocal(c.Path) || strings.HasPrefix(base, ".") || base == filepath.Base(vm.SettingsPath(folder)) ||
 		filepath.Ext(base) == ".state" {
-		return c, fmt.Errorf("%w: %q is not a disk in its directory: move the file to %s, and give its name", ErrRefused, named, folder)
+		return c, catalog.DiskFileOutside.Err(ErrRefused, named, folder)
 	}
 	f, err := beneath.Open(folder, c.Path, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		return c, fmt.Errorf("%w: there is no file %q in %s", ErrRefused, c.Path, folder)
+		return c, catalog.DiskFileMissing.Err(ErrRefused, c.Path, folder)
 	}
 	return c.measured(f, err)
 }
@@ -67,14 +67,14 @@ func newDiskPath(p vm.Place, volume string) (string, error) {
 // measured returns the change with the format and the size of its file, which was opened with this result.
 func (c AddDisk) measured(f *os.File, err error) (AddDisk, error) {
 	if err != nil {
-		return c, fmt.Errorf("%w: %w", ErrRefused, err)
+		return c, catalog.WithCause.Err(ErrRefused, err)
 	}
 	defer f.Close()
 	if c.Format, err = formatOf(f, c.Path, c.Format); err == nil {
 		c.Size, err = vm.ReadSize(f, c.Format)
 	}
 	if err != nil {
-		return c, fmt.Errorf("%w: %s: %w", ErrRefused, c.Path, err)
+		return c, catalog.ThreeParts.Err(ErrRefused, c.Path, err)
 	}
 	return c, nil
 }
@@ -89,7 +89,7 @@ func formatOf(f *os.File, name, format string) (string, error) {
 		return "qcow2", nil
 	}
 	if _, err := vm.ReadSize(f, "qcow2"); err == nil {
-		return "", errors.New("it has a qcow2 header, but a different file extension: give its format, qcow2 or raw")
+		return "", catalog.DiskFormatAmbiguous.Err()
 	}
 	return "raw", nil
 }
@@ -106,14 +106,14 @@ func (c RemoveDisk) located(folder string, s vm.Settings) RemoveDisk {
 func (c GrowDisk) checkSize(h *vm.Host, folder string, s vm.Settings) error {
 	d, err := diskNamed(&s, c.Disk)
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrRefused, err)
+		return catalog.WithCause.Err(ErrRefused, err)
 	}
 	size, err := h.SizeOf(folder, *d)
 	if err == nil && vm.DiskSize(c.Size) < size {
-		err = fmt.Errorf("it has %s, and cannot shrink to %s: the data at its end would be lost", sizeText(size), sizeText(c.Size))
+		err = catalog.DiskCannotShrink.Err(sizeText(size), sizeText(c.Size))
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %s: %w", ErrRefused, d.Path, err)
+		return catalog.ThreeParts.Err(ErrRefused, d.Path, err)
 	}
 	return nil
 }
@@ -150,13 +150,13 @@ func deleteDisk(folder string, s vm.Settings, d vm.Disk, trash Discarder) error 
 	defer root.Close()
 	if _, err := root.Lstat(name); err == nil && trash != nil { // os.Root follows no link out of the directory
 		if kept, err := trash.Discard(s, d, filepath.Join(folder, name)); err != nil {
-			return fmt.Errorf("the VM does not have %s any more, but the file stays in its directory: %w", d.Path, err)
+			return catalog.DiskFileStays.Err(d.Path, err)
 		} else if kept {
 			return nil
 		}
 	}
 	if err := root.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("the VM does not have %s any more, but the file was not deleted: %w", d.Path, err)
+		return catalog.DiskFileNotDeleted.Err(d.Path, err)
 	}
 	return nil // it need not be durable: after a crash, there is a file that nothing uses
 }
@@ -171,8 +171,7 @@ func refuseWithCheckpoints(folder string, c Change) error {
 	}
 	overlays, err := vm.OverlaysIn(folder)
 	if err == nil && len(overlays) > 0 {
-		err = fmt.Errorf("%w: it has checkpoints, which depend on its current disks: "+
-			"delete them first with `clusterctl checkpoint delete %s --all`", ErrRefused, shell.Quote(filepath.Base(folder)))
+		err = catalog.CheckpointsNeedDisks.Err(ErrRefused, filepath.Base(folder))
 	}
 	return err
 }

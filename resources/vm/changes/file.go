@@ -3,15 +3,15 @@ package changes
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"slices"
 
+	"go.yaml.in/yaml/v4"
+
+	"quorate/internal/catalog"
 	"quorate/internal/durable"
 	"quorate/resources/vm"
-
-	"go.yaml.in/yaml/v4"
 )
 
 // rewrite durably changes the settings file in folder from its current settings to new ones. Unchanged
@@ -44,15 +44,15 @@ func rewriteBy(write func(string, []byte, fs.FileInfo) error, folder string, was
 	}
 	after, err := rewritten(folder, before, was, next)
 	if err != nil {
-		return nil, fmt.Errorf("%s was not changed: %w", file, err)
+		return nil, catalog.FileUnchanged.Err(file, err)
 	}
 	if err := write(file, after, info); err != nil {
-		return nil, fmt.Errorf("%s was not changed: %w", file, err)
+		return nil, catalog.FileUnchanged.Err(file, err)
 	}
 	return func() error {
 		now, err := vm.ReadSettings(folder)
 		if err != nil || !bytes.Equal(now, after) {
-			return errors.Join(fmt.Errorf("%s still contains the change: somebody else has edited it meanwhile", file), err)
+			return errors.Join(catalog.FileEditedMeanwhile.Err(file), err)
 		}
 		return write(file, before, info)
 	}, nil
@@ -73,7 +73,7 @@ func rewritten(folder string, text []byte, was, next vm.Settings) ([]byte, error
 		return nil, err
 	}
 	if want, err := next.Encode(); err != nil || !bytes.Equal(is, want) {
-		return nil, errors.Join(errors.New("its values depend on each other (YAML anchors or merge keys): edit it by hand"), err)
+		return nil, errors.Join(catalog.SettingsWithAnchors.Err(), err)
 	}
 	return after, nil
 }

@@ -1,11 +1,10 @@
 package changes
 
 import (
-	"fmt"
 	"path/filepath"
 	"time"
 
-	"quorate/internal/shell"
+	"quorate/internal/catalog"
 	"quorate/internal/vmsetting"
 	"quorate/resources/vm"
 )
@@ -42,10 +41,9 @@ func (c Hardware) complete(s *vm.Settings, values vmsetting.Values) (err error) 
 	}
 	switch {
 	case s.SecureBoot && s.Firmware != vm.UEFI:
-		return fmt.Errorf("it needs UEFI for Secure Boot: use `clusterctl vm set %s --firmware uefi --secure-boot`", shell.Quote(s.Name))
+		return catalog.SecureBootWithoutUEFI.Err(s.Name)
 	case c.UpdateCertificates && !s.SecureBoot:
-		return fmt.Errorf("it has no Secure Boot, and so no certificates: switch it on with `clusterctl vm set %s --secure-boot`",
-			shell.Quote(s.Name))
+		return catalog.CertificatesWithoutSecureBoot.Err(s.Name)
 	}
 	return nil
 }
@@ -53,13 +51,11 @@ func (c Hardware) complete(s *vm.Settings, values vmsetting.Values) (err error) 
 // checkWhileRunning refuses what can be changed only while the VM is off.
 func (c Hardware) checkWhileRunning(was, next vm.Settings) error {
 	if c.changesVariables(was, next) || was.TPM != next.TPM {
-		return fmt.Errorf("its firmware, Secure Boot, certificates and TPM can be changed only while it is off: "+
-			"stop it first with `clusterctl vm stop %s`", shell.Quote(next.Name))
+		return catalog.FirmwareChangeNeedsStop.Err(next.Name)
 	}
 	for _, d := range settingDifferences(was, next) {
 		if setting, _ := vmsetting.ByKey(d.Setting); setting.Applies == vmsetting.WhileOff {
-			return fmt.Errorf("%s can be changed only while it is off: stop it first with `clusterctl vm stop %s`",
-				d.Setting, shell.Quote(next.Name))
+			return catalog.SettingChangeNeedsStop.Err(d.Setting, next.Name)
 		}
 	}
 	return nil
@@ -77,14 +73,13 @@ func (r *run) writeWithVariables(c Hardware) error {
 	if overlays, err := vm.OverlaysIn(r.folder); err != nil {
 		return err
 	} else if len(overlays) > 0 {
-		return fmt.Errorf("%w: it has checkpoints, which include its UEFI variables or lack them: "+
-			"delete them first with `clusterctl checkpoint delete %s --all`", ErrRefused, shell.Quote(filepath.Base(r.folder)))
+		return catalog.CheckpointsNeedFirmware.Err(ErrRefused, filepath.Base(r.folder))
 	}
 	steps := []func() (undo func() error, err error){func() (func() error, error) { return rewrite(r.folder, r.was, r.next) }}
 	if r.next.Firmware == vm.UEFI {
 		update, err := r.next.PlanVariables(r.folder, c.UpdateCertificates)
 		if err != nil {
-			return fmt.Errorf("%w: %w", ErrRefused, err)
+			return catalog.WithCause.Err(ErrRefused, err)
 		}
 		if steps = append(steps, update.Write); r.next.SecureBoot || !r.was.SecureBoot {
 			steps[0], steps[1] = steps[1], steps[0]

@@ -2,7 +2,6 @@ package changes
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"quorate/internal/catalog"
 	"quorate/internal/durable"
 	"quorate/resources/vm"
 )
@@ -109,7 +109,7 @@ func (c RestoreDisk) swap(folder string, was, next vm.Settings, old vm.Disk, unf
 	}
 	if _, err := os.Lstat(file); err == nil && c.Trash != nil {
 		if _, err := c.Trash.Discard(was, old, file); err != nil {
-			return errors.Join(fmt.Errorf("%s cannot be moved to the trash, and is unchanged: %w", old.Path, err), putBack())
+			return errors.Join(catalog.DiskNotTrashed.Err(old.Path, err), putBack())
 		}
 	}
 	return rename(unfinished, file)

@@ -8,7 +8,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"connectrpc.com/connect"
+	"quorate/internal/message"
+	"quorate/internal/rpcerr"
 )
 
 // Translate returns a text in a language, with its values. Errors and phrases among them are translated too.
@@ -23,8 +24,8 @@ func Translate(lang, text string, values ...any) string {
 			values[i] = ErrorText(lang, err)
 		} else if inner, is := v.(Phrase); is {
 			values[i] = inner.In(lang)
-		} else if text, is := v.(clusterText); is && lang == "ru" {
-			values[i] = russianReport(string(text))
+		} else if text, is := v.(message.Text); is {
+			values[i] = ReportedText(lang, text)
 		}
 	}
 	return fmt.Sprintf(text, values...)
@@ -56,10 +57,7 @@ func ErrorText(lang string, err error) string {
 	if own, is := errors.AsType[*FaultError](err); is {
 		return own.In(lang)
 	}
-	if e, is := errors.AsType[*connect.Error](err); is {
-		return Reported(e.Message()).In(lang)
-	}
-	return err.Error()
+	return ReportedText(lang, rpcerr.TextOf(err))
 }
 
 // Sentence capitalizes text, unless it begins with a name in Latin letters, and ends it with a full stop.
@@ -76,9 +74,3 @@ func Sentence(text string) string {
 	}
 	return strings.TrimSuffix(text, ".") + "."
 }
-
-// clusterText is a text of the cluster among the values of a phrase.
-type clusterText string
-
-// Reported makes a phrase of a text that the cluster has written in English.
-func Reported(text string) Phrase { return Phrase{Text: "%s", values: []any{clusterText(text)}} }

@@ -34,6 +34,10 @@ type Field struct {
 	Advanced bool
 	// IsSubject shows the value of a hidden field in the heading of the form.
 	IsSubject bool
+	// Flag is the flag of clusterctl that the field stands for, without its dashes, if that is not its Name.
+	Flag string
+	// Refused marks the field that the form's error is about.
+	Refused bool
 }
 
 // Selected reports whether an option is selected.

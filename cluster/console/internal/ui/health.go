@@ -15,7 +15,9 @@ type Health struct {
 	Texts []string
 	Acts  []Button
 	Forms []Opener
-	More  []*apipb.ProblemInfo
+	// Remedies do what the commands in Texts do.
+	Remedies []Opener
+	More     []*apipb.ProblemInfo
 	// About links to the page of the object with the worst problem.
 	About Link
 	// Unlisted is the number of further problems that are not shown.
@@ -38,8 +40,8 @@ func (p Page) Worst(well string, kinds ...string) Health {
 		return Health{Sign: "well", Title: well}
 	}
 	first, more := all[0], all[1:]
-	h := Health{Sign: "risk", Title: i18n.Sentence(p.ReportedText(first.Text))}
-	h.Texts = []string{p.ReportedText(first.Means), p.ReportedText(first.Remedy)}
+	h := Health{Sign: "risk", Title: i18n.Sentence(p.ReportedText(first.CodedText.Text(first.Text)))}
+	h.Advise(p.ProblemAdvice(first))
 	h.More, h.Unlisted = more[:min(maxProblems, len(more))], max(0, len(more)-maxProblems)
 	if path := p.PageOf(first.Subject); path != "" && path != p.Path {
 		h.About = Link{path, first.Subject}
@@ -48,6 +50,22 @@ func (p Page) Worst(well string, kinds ...string) Health {
 		h.Sign = "bad"
 	}
 	return h
+}
+
+// Advise puts the advice for the banner's problem or event into it.
+func (h *Health) Advise(a Advice) {
+	if a.Means != "" {
+		h.Texts = []string{a.Means, a.Remedy}
+	}
+	h.Remedies = a.Buttons
+}
+
+// Openers returns the banner's links to wizards and pages, the remedies first.
+func (h Health) Openers() []Opener {
+	others := slices.DeleteFunc(slices.Clone(h.Forms), func(form Opener) bool {
+		return slices.ContainsFunc(h.Remedies, func(remedy Opener) bool { return remedy.Path == form.Path })
+	})
+	return slices.Concat(h.Remedies, others)
 }
 
 // concernsAll reports whether a problem must be shown on every page.

@@ -17,6 +17,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/cluster/console/internal/i18n"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/quantity"
 )
 
@@ -173,9 +174,9 @@ var functions = template.FuncMap{
 		return template.HTML(`<svg class="sign ` + kind + `" aria-hidden="true"><use href="#sign-` + kind +
 			`"/></svg>`) //nolint:gosec // kind is a word of this program
 	},
-	"size":    func(bytes int64) string { return Unbroken(quantity.Text(bytes)) },
-	"mib":     func(mib uint64) string { return Unbroken(quantity.Text(int64(mib) << 20)) },
-	"meaning": MeaningOf,
+	"size":  func(bytes int64) string { return Unbroken(quantity.Text(bytes)) },
+	"mib":   func(mib uint64) string { return Unbroken(quantity.Text(int64(mib) << 20)) },
+	"texts": messagepb.Texts,
 	// The page's script converts this to the browser's time zone.
 	"clock": func(ms int64) string { return time.UnixMilli(ms).Format("2006-01-02 15:04:05 MST") },
 	"iso":   func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) },

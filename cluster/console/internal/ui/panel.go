@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"quorate/cluster/access"
+	"quorate/internal/message"
 	"quorate/internal/quantity"
 )
 
@@ -57,7 +58,7 @@ type PanelCell struct {
 	Link   string
 	Gauge  *int64 // percent
 	Detail string
-	Reason string // a text of the cluster, which the template translates
+	Reason message.Text // a text of the cluster, which the template translates
 }
 
 // HasActions reports whether the table needs a column for buttons.
@@ -107,17 +108,17 @@ func (p Page) Headings(texts ...string) (out []string) {
 
 // Opener returns a button that opens a wizard with the given pairs of field and value. The result is empty if the
 // user may not use the wizard, or if there is no quorum.
-func (a Request) Opener(name, label string, pairs ...string) Opener {
-	z, q := a.Server.Wizards[name], url.Values{}
+func (p Page) Opener(name, label string, pairs ...string) Opener {
+	z, q := p.Server.Wizards[name], url.Values{}
 	for pair := range slices.Chunk(pairs, 2) {
 		q.Add(pair[0], pair[1])
 	}
-	allowed := z.may(a.User)
-	if allowed && z.ByTag && !a.Administers() && q.Has("name") {
-		role := a.User.Caller().RoleFor(GroupNamed(a.Status, q.Get("name")).GetTags())
+	allowed := z.may(p.User)
+	if allowed && z.ByTag && !p.Administers() && q.Has("name") {
+		role := p.User.Caller().RoleFor(GroupNamed(p.Status, q.Get("name")).GetTags())
 		allowed = role == access.Administrator || z.Operators && role == access.Operator
 	}
-	if !allowed || a.Status.Stale {
+	if !allowed || p.Status.Stale {
 		return Opener{}
 	}
 	return Opener{strings.TrimSuffix("/wizard?do="+name+"&"+q.Encode(), "&"), label}
@@ -164,7 +165,7 @@ func UsageCell(used, size int64) PanelCell {
 }
 
 // StateCell shows a state of the cluster, with its reason.
-func (p Page) StateCell(state, reason string) PanelCell {
+func (p Page) StateCell(state string, reason message.Text) PanelCell {
 	return PanelCell{Sign: SignOf(state), Text: p.Word(state), Reason: reason}
 }
 

@@ -1,22 +1,26 @@
 package ui
 
 import (
+	"cmp"
 	"html/template"
 
+	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // ReportedText returns a text of the cluster in the page's language.
-func (p Page) ReportedText(text string) string { return i18n.Reported(text).In(p.Lang) }
+func (p Page) ReportedText(text message.Text) string { return i18n.ReportedText(p.Lang, text) }
 
 // Reported renders a text of the cluster in the page's language. A text without a translation is marked as English.
-func (p Page) Reported(text string) template.HTML {
-	return p.markedByLanguage(text, p.ReportedText(text))
+func (p Page) Reported(text message.Text) template.HTML {
+	return p.markedByLanguage(text.String(), p.ReportedText(text))
 }
 
 // ReportedSentence is Reported for a text that stands alone.
-func (p Page) ReportedSentence(text string) template.HTML {
-	return p.markedByLanguage(i18n.Sentence(text), i18n.Sentence(p.ReportedText(text)))
+func (p Page) ReportedSentence(text message.Text) template.HTML {
+	return p.markedByLanguage(i18n.Sentence(text.String()), i18n.Sentence(p.ReportedText(text)))
 }
 
 func (p Page) markedByLanguage(original, shown string) template.HTML {
@@ -24,4 +28,37 @@ func (p Page) markedByLanguage(original, shown string) template.HTML {
 		return `<span lang="en">` + prose(shown) + `</span>`
 	}
 	return prose(shown)
+}
+
+// Advice says what a problem or an event means, and what to do, in the page's language.
+type Advice struct {
+	Means, Remedy string
+	// Buttons do what the remedy's commands do, as far as the user may.
+	Buttons []Opener
+}
+
+// ProblemAdvice returns the advice for a problem.
+func (p Page) ProblemAdvice(x *apipb.ProblemInfo) Advice {
+	if advice, known := p.adviceFor(x.CodedText.Text(x.Text).Message(), x.Subject); known && x.CodedText != nil {
+		return advice
+	}
+	return Advice{Means: p.ReportedText(message.Plain(x.Means)), Remedy: p.ReportedText(message.Plain(x.Remedy))}
+}
+
+// EventAdvice returns the advice for an event. Most informational events are self-explanatory and have none.
+func (p Page) EventAdvice(e *apipb.Event) Advice {
+	meaning, found := catalog.MeaningOf(e.Kind, e.Level, cmp.Or(e.Subject, "NAME"))
+	if !found {
+		return Advice{}
+	}
+	advice, _ := p.adviceFor(meaning, e.Subject) // this version's own meaning is known
+	return advice
+}
+
+func (p Page) adviceFor(m message.Message, subject string) (a Advice, known bool) {
+	r := i18n.Renderer(p.Lang)
+	a.Means, known = r.Render(m, message.Means)
+	a.Remedy, _ = r.Render(m, message.Remedy)
+	a.Buttons = p.remedyButtons(m, subject)
+	return a, known
 }

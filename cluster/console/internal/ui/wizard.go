@@ -125,7 +125,7 @@ func (s *Server) wizardPage(w http.ResponseWriter, r *http.Request, u User) {
 	if confirmed && j == nil && v.Plan != nil && v.Fault == "" {
 		var err error
 		if j, err = s.beginPlan(z, v, u); err != nil {
-			v.Fault = i18n.Sentence(i18n.ErrorText(p.Lang, err))
+			v.refuse(&p, err)
 		}
 	}
 	if confirmed && j != nil {
@@ -135,7 +135,8 @@ func (s *Server) wizardPage(w http.ResponseWriter, r *http.Request, u User) {
 			s.toJob(w, r, j)
 			return
 		}
-		v.Fault, v.Form = i18n.Sentence(i18n.ErrorText(p.Lang, err)), rand.Text() // the corrected form is a new submission
+		v.refuse(&p, err)
+		v.Form = rand.Text() // the corrected form is a new submission
 	}
 	if z.AtOnce && v.Fault != "" && !v.OnlyPlan {
 		v.Plan = nil
@@ -197,7 +198,7 @@ func (z Wizard) Step(a Request, v *WizardView, in Input, answered bool) (err err
 	}
 	plan, err := z.Prepare(a, in)
 	if err != nil {
-		v.Fault = i18n.Sentence(i18n.ErrorText(a.Lang, err))
+		v.refuse(a.Page, err)
 		return nil
 	}
 	if v.Plan = &plan; answered && in.Get("step") == "do" {

@@ -5,6 +5,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 )
 
 // Values of the field "on" that are not nodes. No node can have a name with a colon.
@@ -65,7 +66,7 @@ func ConfirmStartPath(name string, place *apipb.StartPlace) string {
 // LeftOff is the outcome of a job whose VM was not started for lack of capacity.
 func LeftOff(name, overcommit string, place *apipb.StartPlace) ui.Outcome {
 	return ui.Outcome{
-		Text: i18n.Say("%s is ready, but was not started for lack of capacity: %s.", name, i18n.Reported(overcommit)), Made: name,
+		Text: i18n.Say("%s is ready, but was not started for lack of capacity: %s.", name, i18n.Reported(message.Plain(overcommit))), Made: name,
 		Next: []ui.Link{{Path: ConfirmStartPath(name, place), Text: i18n.Say("Start it anyway").Text}},
 	}
 }

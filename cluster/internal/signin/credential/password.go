@@ -15,6 +15,8 @@ import (
 
 	"golang.org/x/crypto/argon2"
 	"golang.org/x/text/unicode/norm"
+
+	"quorate/internal/catalog"
 )
 
 // Limits of a password.
@@ -42,17 +44,17 @@ func CheckNewPassword(user, password string, otherNames ...string) error {
 	length := utf8.RuneCountInString(norm.NFKC.String(password))
 	switch {
 	case len(password) > MaxPasswordBytes:
-		return fmt.Errorf("the password has %d bytes: shorten it to %d", len(password), MaxPasswordBytes)
+		return catalog.PasswordTooLong.Err(len(password), MaxPasswordBytes)
 	case !utf8.ValidString(password) || strings.ContainsFunc(password, unicode.IsControl):
-		return errors.New("the password contains a control character or is not UTF-8, so it cannot be typed into a browser: choose another")
+		return catalog.PasswordUntypable.Err()
 	case length < MinPasswordLength:
-		return fmt.Errorf("the password has %d characters: use at least %d", length, MinPasswordLength)
+		return catalog.PasswordTooShort.Err(length, MinPasswordLength)
 	case strings.EqualFold(strings.TrimSpace(password), user):
-		return errors.New("the password is the name of the user: choose another")
+		return catalog.PasswordIsName.Err()
 	case isCommon(password):
-		return errors.New("the password is one of the most common ones: choose another, for example several unrelated words")
+		return catalog.PasswordCommon.Err()
 	case consistsOfContext(password, append([]string{user}, otherNames...)):
-		return errors.New("the password is easy to guess from the name of the user, the cluster, a role or this product: choose another")
+		return catalog.PasswordGuessable.Err()
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 	"quorate/internal/quantity"
 )
 
@@ -48,7 +49,7 @@ func backupsPage(a ui.Request) error {
 }
 
 func standingRow(a ui.Request, b *apipb.BackupStanding) ui.PanelRow {
-	latest := ui.PanelCell{AtMs: b.AtMs, Reason: b.Failed}
+	latest := ui.PanelCell{AtMs: b.AtMs, Reason: b.CodedFailed.Text(b.Failed)}
 	switch {
 	case b.RunsAt != "":
 		latest.Detail = a.T("runs at %s", b.RunsAt)
@@ -137,7 +138,7 @@ func targetsPanel(a ui.Request) (p ui.Panel, count int) {
 	for _, t := range targets {
 		space := ui.UsageCell(t.Size-t.Free, t.Size)
 		if t.Fault != "" {
-			space = ui.PanelCell{Sign: "bad", Reason: t.Fault}
+			space = ui.PanelCell{Sign: "bad", Reason: message.Plain(t.Fault)}
 		}
 		p.Rows = append(p.Rows, ui.PanelRow{
 			ID: t.Name, Cells: []ui.PanelCell{
@@ -185,7 +186,7 @@ func jobsPanel(a ui.Request) ui.Panel {
 		}
 	}
 	for _, j := range shown[:min(maxListedJobs, len(shown))] {
-		state := a.StateCell(j.State, j.Reason)
+		state := a.StateCell(j.State, j.CodedReason.Text(j.Reason))
 		if j.State == "running" && j.Total > 0 {
 			state = ui.UsageCell(j.Read, j.Total)
 		}
@@ -291,9 +292,9 @@ func pointRow(a ui.Request, p *apipb.BackupPointInfo) ui.PanelRow {
 	if p.Encrypted {
 		kind = append(kind, a.T("encrypted"))
 	}
-	state := ui.PanelCell{Text: a.T("not verified"), Reason: p.Warning}
+	state := ui.PanelCell{Text: a.T("not verified"), Reason: p.CodedWarning.Text(p.Warning)}
 	if p.Damage != "" {
-		state = ui.PanelCell{Sign: "bad", Text: a.T("damaged"), Reason: p.Damage}
+		state = ui.PanelCell{Sign: "bad", Text: a.T("damaged"), Reason: p.CodedDamage.Text(p.Damage)}
 	} else if p.VerifiedMs > 0 {
 		state.Text = a.T("verified")
 	}

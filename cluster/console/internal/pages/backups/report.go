@@ -18,7 +18,7 @@ func reportPanel(a ui.Request) ui.Panel {
 	if r == nil {
 		return p
 	}
-	today, sent := ui.PanelCell{Reason: r.Summary}, ui.TextCell(a.T("never"))
+	today, sent := ui.PanelCell{Reason: r.CodedSummary.Text(r.Summary)}, ui.TextCell(a.T("never"))
 	if r.Troubled {
 		today.Sign = "risk"
 	}

@@ -63,7 +63,7 @@ var removePoint = ui.Wizard{
 		p.Run = ui.Reporting(ui.Service.BackupRemove, &apipb.BackupRemoveRequest{Point: chosenPoint(in)},
 			func(res *apipb.BackupPointInfo) ui.Outcome {
 				if res.Retained != "" {
-					return ui.Outcome{Text: i18n.Say("The restore point was deleted, but: %s", i18n.Reported(res.Retained))}
+					return ui.Outcome{Text: i18n.Say("The restore point was deleted, but: %s", i18n.Reported(res.CodedRetained.Text(res.Retained)))}
 				}
 				return ui.Outcome{Text: i18n.Say("The restore point was deleted.")}
 			})

@@ -192,7 +192,10 @@ func emptyDisksFact(a ui.Request, to *apipb.BackupUpdate) []ui.Fact {
 
 func restored(to *apipb.BackupUpdate) ui.Outcome {
 	if to.GetWarning() != "" {
-		return ui.Outcome{Text: i18n.Say("%s was restored, but: %s", to.Name, i18n.Reported(to.Warning)), Made: to.Name, ShowsPage: true}
+		return ui.Outcome{
+			Text: i18n.Say("%s was restored, but: %s", to.Name, i18n.Reported(to.CodedWarning.Text(to.Warning))), Made: to.Name,
+			ShowsPage: true,
+		}
 	}
 	if to.GetStarted() {
 		return ui.Outcome{Text: i18n.Say("%s runs, and its disks are being copied.", to.Name), Made: to.Name, ShowsPage: true}

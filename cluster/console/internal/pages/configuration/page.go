@@ -8,6 +8,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 )
 
 // clusterSettingsPage shows the settings of the cluster as a whole.
@@ -20,7 +21,10 @@ func clusterSettingsPage(a ui.Request) error {
 			{Name: a.T("Name"), Value: ui.TextCell(c.Name)},
 			{Name: a.T("Address"), Value: ui.TextCell(cmp.Or(c.Address, a.T("none")))},
 			{Name: a.T("Sensitivity"), Value: ui.PanelCell{Text: a.Word(a.Status.Profile.GetName()), Detail: leaseText(a.Page)}},
-			{Name: a.T("Database format"), Value: ui.PanelCell{Text: fmt.Sprint(c.Format), Reason: strings.Join(c.FormatWaits, "; ")}},
+			{
+				Name:  a.T("Database format"),
+				Value: ui.PanelCell{Text: fmt.Sprint(c.Format), Reason: message.Plain(strings.Join(c.FormatWaits, "; "))},
+			},
 		},
 		RootOnly: []ui.Fact{
 			{Name: a.T("Save these settings to a file:"), Text: "clusterctl cluster backup FILE"},
@@ -64,7 +68,8 @@ func quorumPanel(a ui.Request) ui.Panel {
 		}
 		name := a.NameCell(v.Name)
 		name.Detail = v.Site
-		p.Rows = append(p.Rows, ui.PanelRow{ID: v.Name, Cells: []ui.PanelCell{name, {Text: a.YesIf(v.Vote), Reason: v.Why}, state}})
+		p.Rows = append(p.Rows,
+			ui.PanelRow{ID: v.Name, Cells: []ui.PanelCell{name, {Text: a.YesIf(v.Vote), Reason: v.CodedWhy.Text(v.Why)}, state}})
 	}
 	return p
 }
@@ -88,7 +93,7 @@ func cpuModelPanel(a ui.Request) ui.Panel {
 	p.Buttons = []ui.Opener{a.Opener("cpu-model", a.T("Change"))}
 	p.Facts = []ui.PanelFact{
 		{Name: a.T("Model"), Value: model},
-		{Name: a.T("All nodes support"), Value: ui.PanelCell{Text: res.Baseline, Reason: res.WhyNone}},
+		{Name: a.T("All nodes support"), Value: ui.PanelCell{Text: res.Baseline, Reason: message.Plain(res.WhyNone)}},
 		{Name: a.T("Get it at their next start"), Value: ui.TextCell(a.SomeOf(waiting))},
 	}
 	for _, n := range res.Nodes {
@@ -121,11 +126,11 @@ func trustPanel(a ui.Request) ui.Panel {
 			signers = append(signers, n.Name)
 		}
 		if n.Fault != "" {
-			p.Facts = append(p.Facts, ui.PanelFact{Name: n.Name, Value: ui.PanelCell{Sign: "risk", Reason: n.Fault}})
+			p.Facts = append(p.Facts, ui.PanelFact{Name: n.Name, Value: ui.PanelCell{Sign: "risk", Reason: message.Plain(n.Fault)}})
 		}
 	}
 	p.Facts = append(p.Facts, ui.PanelFact{Name: a.T("Nodes with its key"), Value: ui.TextCell(a.SomeOf(signers))},
-		ui.PanelFact{Name: a.T("Waits"), Value: ui.PanelCell{Reason: strings.Join(res.GetWaits(), "; ")}})
+		ui.PanelFact{Name: a.T("Waits"), Value: ui.PanelCell{Reason: message.Plain(strings.Join(res.GetWaits(), "; "))}})
 	return p
 }
 

@@ -42,9 +42,7 @@ func event(a ui.Request) error {
 	a.Health = ui.Health{
 		Sign: cmp.Or(map[string]string{"error": "bad", "warning": "risk"}[e.Level], "well"), Title: i18n.Sentence(a.EventSentence(e)),
 	}
-	if m := ui.MeaningOf(e); m.Means != "" {
-		a.Health.Texts = []string{a.ReportedText(m.Means), a.ReportedText(m.Remedy)}
-	}
+	a.Health.Advise(a.EventAdvice(e))
 	a.View = v
 	return nil
 }

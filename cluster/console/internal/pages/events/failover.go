@@ -9,6 +9,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 )
 
 // failoversPage lists the latest failovers.
@@ -27,7 +28,10 @@ func failoversPage(a ui.Request) error {
 		}
 		id := strconv.FormatUint(f.Id, 10)
 		p.Rows = append(p.Rows, ui.PanelRow{ID: id, Cells: []ui.PanelCell{
-			{Text: f.Node, Link: "/failover?id=" + id}, {AtMs: f.FoundMs}, ui.NumberCell(f.Count), tookCell(a.Page, slowest), {Reason: f.Reason},
+			{Text: f.Node, Link: "/failover?id=" + id},
+			{AtMs: f.FoundMs},
+			ui.NumberCell(f.Count), tookCell(a.Page, slowest),
+			{Reason: f.CodedReason.Text(f.Reason)},
 		}})
 	}
 	a.Health = ui.Health{Sign: "well", Title: a.T("%d failovers are recorded.", len(all))}
@@ -65,7 +69,10 @@ func failoverPage(a ui.Request) error {
 		}
 		return tookCell(a.Page, f.Parts[i])
 	}
-	a.Health = ui.Health{Sign: "well", Title: a.T("The failover from %s", f.Node), Texts: []string{i18n.Sentence(a.ReportedText(f.Reason))}}
+	a.Health = ui.Health{
+		Sign: "well", Title: a.T("The failover from %s", f.Node),
+		Texts: []string{i18n.Sentence(a.ReportedText(f.CodedReason.Text(f.Reason)))},
+	}
 	phases := ui.Panel{ID: "phases", Title: a.T("The failed node"), Facts: []ui.PanelFact{
 		{Name: a.T("Last response"), Value: ui.PanelCell{AtMs: f.HeardMs}},
 		{Name: a.T("Until a new leader was elected"), Value: took("arbitrate", "")},
@@ -73,7 +80,8 @@ func failoverPage(a ui.Request) error {
 		{Name: a.T("Until it was fenced"), Value: took("fence", "")},
 	}, Notes: []string{a.T("The same as a command:") + fmt.Sprintf(" `clusterctl failover show %d`", f.Id)}}
 	for _, proof := range f.Proofs {
-		phases.Facts = append(phases.Facts, ui.PanelFact{Name: a.T("Proof"), Value: ui.PanelCell{AtMs: proof.AtMs, Reason: proof.Text}})
+		phases.Facts = append(phases.Facts,
+			ui.PanelFact{Name: a.T("Proof"), Value: ui.PanelCell{AtMs: proof.AtMs, Reason: proof.CodedText.Text(proof.Text)}})
 	}
 	groups := ui.Panel{
 		ID: "groups", Title: a.T("VMs and services"), Columns: a.Headings("Name", "New owner", "Choice of the node", "Startup", "Whole outage"),
@@ -82,7 +90,7 @@ func failoverPage(a ui.Request) error {
 	for _, g := range f.Groups {
 		whole := took("whole", g.Name)
 		if g.OnlineMs == 0 {
-			whole.Reason = g.Standing
+			whole.Reason = message.Plain(g.Standing)
 		}
 		groups.Rows = append(groups.Rows, ui.PanelRow{
 			ID: g.Name, Cells: []ui.PanelCell{a.NameCell(g.Name), a.NameCell(g.To), took("place", g.Name), took("start", g.Name), whole},

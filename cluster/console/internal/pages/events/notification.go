@@ -7,6 +7,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 )
 
 // notificationsPage lists where the cluster sends its events.
@@ -23,7 +24,7 @@ func notificationsPage(a ui.Request) error {
 	for _, t := range res.GetTargets() {
 		state := ui.TextCell(a.T("reachable"))
 		if t.Failing != "" {
-			state = ui.PanelCell{Sign: "risk", Text: a.T("%d events wait", t.Waiting), Reason: t.Failing}
+			state = ui.PanelCell{Sign: "risk", Text: a.T("%d events wait", t.Waiting), Reason: message.Plain(t.Failing)}
 			a.Health.Sign, a.Health.Title = "risk", a.T("The messages to %s are not delivered.", t.Name)
 		}
 		p.Rows = append(p.Rows, ui.PanelRow{

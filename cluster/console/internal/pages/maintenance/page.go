@@ -7,6 +7,7 @@ import (
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/pages/nodes"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 )
 
 // maintenancePage has the actions that affect the whole cluster: disarming, a shutdown, and rolling updates.
@@ -96,9 +97,9 @@ func updatePanel(a ui.Request) ui.Panel {
 	if u.GetId() == 0 {
 		return p
 	}
-	state := ui.PanelCell{Text: updateWord(a.Page, u.State), Reason: u.Why + u.Waits}
+	state := ui.PanelCell{Text: updateWord(a.Page, u.State), Reason: message.Concat(u.CodedWhy.Text(u.Why), u.CodedWaits.Text(u.Waits))}
 	if u.State == "stopped" {
-		state.Sign, state.Reason = "risk", u.Why
+		state.Sign, state.Reason = "risk", u.CodedWhy.Text(u.Why)
 		p.RootOnly = []ui.Fact{{Name: a.T("Continue the update:"), Text: "clusterctl update run --resume"}}
 	}
 	if u.State == "stopped" || u.State == "goes on" {

@@ -10,6 +10,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 	"quorate/internal/quantity"
 )
 
@@ -30,7 +31,7 @@ func mediaPage(a ui.Request) error {
 		Search: a.T("Name, kind, volume or VM"),
 	}}
 	for _, note := range res.Notes { // places that cannot be read
-		v.Library.Faults = append(v.Library.Faults, a.ReportedText(note))
+		v.Library.Faults = append(v.Library.Faults, a.ReportedText(message.Plain(note)))
 	}
 	v.List = ui.Listed(a, res.Media, func(m *apipb.MediumInfo) []string { return append([]string{m.Name, m.Kind, m.Volume}, m.Machines...) })
 	for _, m := range v.Rows {

@@ -32,15 +32,15 @@ func migrationsPage(a ui.Request) error {
 
 func migrationRow(a ui.Request, u *apipb.MigrationUpdate) ui.PanelRow {
 	row := ui.PanelRow{ID: fmt.Sprint(u.Id, u.Vm)}
-	state := a.StateCell(u.Result, u.Reason)
+	state := a.StateCell(u.Result, u.CodedReason.Text(u.Reason))
 	switch {
 	case u.Done && u.Result == "completed":
 		state.Detail = a.T("took %s, paused for %s", a.SpanText(u.TotalMs), a.SpanText(u.PauseUs/1000))
 	case u.Done:
 	case u.Waits != "":
-		state = a.StateCell("waiting", u.Waits)
+		state = a.StateCell("waiting", u.CodedWaits.Text(u.Waits))
 	default:
-		state = ui.PanelCell{Text: a.Word("running"), Gauge: new(100 * u.Bytes / max(1, u.Bytes+u.Remaining)), Reason: u.Note}
+		state = ui.PanelCell{Text: a.Word("running"), Gauge: new(100 * u.Bytes / max(1, u.Bytes+u.Remaining)), Reason: u.CodedNote.Text(u.Note)}
 		if u.ExpectedMs > 0 {
 			state.Detail = a.T("in about %d s", (u.ExpectedMs+999)/1000)
 		}

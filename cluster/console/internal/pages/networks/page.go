@@ -2,10 +2,10 @@ package networks
 
 import (
 	"fmt"
-	"strings"
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 )
 
 // networks renders the cluster networks and the virtual networks.
@@ -28,7 +28,7 @@ func networks(a ui.Request) error {
 			addresses = append(addresses, ui.Unbroken(address.Node+" "+address.Host))
 		}
 		own.Rows = append(own.Rows, ui.PanelRow{
-			ID: n.Subnet, Cells: []ui.PanelCell{name, a.StateCell(n.State, n.Detail), role, ui.TextCell(a.SomeOf(addresses))},
+			ID: n.Subnet, Cells: []ui.PanelCell{name, a.StateCell(n.State, n.CodedDetail.Text(n.Detail)), role, ui.TextCell(a.SomeOf(addresses))},
 			Buttons: []ui.Opener{a.Opener("network", a.T("Change"), "network", n.Subnet)},
 		})
 	}
@@ -45,18 +45,20 @@ func networks(a ui.Request) error {
 }
 
 func virtualNetworkRow(a ui.Request, n *apipb.VirtualNetworkInfo) ui.PanelRow {
-	var overrides, faults []string
+	var overrides []string
+	var faults []message.Text
 	for _, on := range n.Nodes {
 		if on.Own {
 			overrides = append(overrides, on.Node+": "+on.Bridge)
 		}
 		if on.Lacks != "" {
-			faults = append(faults, on.Lacks)
+			faults = append(faults, on.CodedLacks.Text(on.Lacks))
 		}
 	}
 	bridge, vlan := ui.PanelCell{Text: n.Bridge, Detail: a.SomeOf(overrides)}, ui.PanelCell{}
 	if len(faults) > 0 {
-		bridge.Sign, bridge.Reason = "risk", strings.Join(faults[:min(ui.MaxNamesInCell, len(faults))], "; ")
+		bridge.Sign = "risk"
+		bridge.Reason = message.Join(faults[:min(ui.MaxNamesInCell, len(faults))], "; ")
 	}
 	if n.Vlan > 0 {
 		vlan.Text = fmt.Sprint(n.Vlan)

@@ -50,7 +50,7 @@ func nodes(a ui.Request) error {
 func (n *nodeRow) panelRow(a ui.Request) ui.PanelRow {
 	row := ui.PanelRow{ID: n.Name, Cells: []ui.PanelCell{
 		{Text: n.Name, Link: "/node?name=" + ui.Escape(n.Name), Detail: n.Address},
-		a.StateCell(n.State, n.Reason),
+		a.StateCell(n.State, n.CodedReason.Text(n.Reason)),
 		{Text: strconv.Itoa(n.Machines), Link: "/machines?node=" + ui.Escape(n.Name)},
 		ui.UsageCell(int64(n.Used)<<20, int64(n.MemoryMib)<<20),
 		ui.TextCell(n.Version),
@@ -95,7 +95,7 @@ func node(a ui.Request) (err error) {
 	v.Groups, v.More = v.Groups[:min(maxOnNode, len(v.Groups))], max(0, len(v.Groups)-maxOnNode)
 	a.Health = ui.Health{Sign: cmp.Or(ui.SignOf(n.State), "well"), Title: fmt.Sprintf("%s: %s.", n.Name, a.Word(n.State))}
 	if n.Reason != "" {
-		a.Health.Texts = []string{i18n.Sentence(a.ReportedText(n.Reason))}
+		a.Health.Texts = []string{i18n.Sentence(a.ReportedText(n.CodedReason.Text(n.Reason)))}
 	}
 	switch n.State {
 	case "up":

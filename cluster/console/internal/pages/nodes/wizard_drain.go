@@ -46,11 +46,11 @@ var drainNode = ui.Wizard{
 				text += " → " + d.To
 			}
 			if d.Why != "" {
-				text += ": " + a.ReportedText(d.Why)
+				text += ": " + a.ReportedText(d.CodedWhy.Text(d.Why))
 			}
 			p.Facts = append(p.Facts, ui.Fact{Name: d.Name, Text: text})
 			if d.How == "cannot" && r.Force == "" {
-				return ui.Plan{}, i18n.Fault("%s cannot move: %s. Choose what to do with it", d.Name, i18n.Reported(d.Why))
+				return ui.Plan{}, i18n.Fault("%s cannot move: %s. Choose what to do with it", d.Name, i18n.Reported(d.CodedWhy.Text(d.Why)))
 			}
 		}
 		p.Run = func(ctx context.Context, api ui.Service, tell func(i18n.Phrase)) (ui.Outcome, error) {

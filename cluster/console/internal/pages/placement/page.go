@@ -8,6 +8,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 )
 
 // placementPage shows the capacity of the nodes, the rules that keep VMs together or apart, and the load balancing.
@@ -40,7 +41,7 @@ func capacityPanel(a ui.Request) ui.Panel {
 			given.Text = fmt.Sprint(n.CpusGiven, " / ", n.Cpus)
 		}
 		p.Rows = append(p.Rows, ui.PanelRow{ID: n.Node, Cells: []ui.PanelCell{
-			a.NameCell(n.Node), a.StateCell(n.State, ""), ui.NumberCell(n.Machines),
+			a.NameCell(n.Node), a.StateCell(n.State, message.Text{}), ui.NumberCell(n.Machines),
 			ui.UsageCell(int64(n.MemoryGivenMib)<<20, int64(n.MemoryMib)<<20), given,
 		}})
 	}
@@ -58,7 +59,7 @@ func rulesPanel(a ui.Request) ui.Panel {
 			kind.Detail = a.T("strict")
 		}
 		if r.Broken != "" {
-			state = ui.PanelCell{Sign: "risk", Text: a.T("is broken"), Reason: r.Broken}
+			state = ui.PanelCell{Sign: "risk", Text: a.T("is broken"), Reason: r.CodedBroken.Text(r.Broken)}
 		}
 		p.Rows = append(p.Rows, ui.PanelRow{
 			ID: r.Name, Cells: []ui.PanelCell{ui.TextCell(r.Name), kind, ui.TextCell(a.SomeOf(r.Groups)), state},

@@ -168,9 +168,9 @@ var runBalance = ui.Wizard{
 		}
 		moves := func(res *apipb.BalanceRunResponse) (out []ui.Fact) {
 			for _, m := range res.Moves {
-				text := m.From + " → " + m.To + ": " + a.ReportedText(m.Why)
+				text := m.From + " → " + m.To + ": " + a.ReportedText(m.CodedWhy.Text(m.Why))
 				if m.Refused != "" {
-					text = a.T("not started: %s", i18n.Reported(m.Refused))
+					text = a.T("not started: %s", i18n.Reported(m.CodedRefused.Text(m.Refused)))
 				}
 				out = append(out, ui.Fact{Name: m.Group, Text: text})
 			}

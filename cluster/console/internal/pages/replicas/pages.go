@@ -34,7 +34,7 @@ func replicasPage(a ui.Request) error {
 	}, all, func(r *apipb.ReplicaInfo) []string { return []string{r.Machine, r.Peer} }, func(r *apipb.ReplicaInfo) ui.PanelRow {
 		return ui.PanelRow{ID: r.Machine, Buttons: replicaButtons(a, r), Cells: []ui.PanelCell{
 			{Text: r.Machine, Link: "/replica?name=" + ui.Escape(r.Machine)},
-			ui.TextCell(directionText(a.Page, r)), a.StateCell(r.State, r.Detail),
+			ui.TextCell(directionText(a.Page, r)), a.StateCell(r.State, r.CodedDetail.Text(r.Detail)),
 			lagCell(a.Page, r),
 		}}
 	})
@@ -85,7 +85,7 @@ func peersPanel(a ui.Request) ui.Panel {
 			ui.TextCell(a.T("%d sent, %d received", peer.Sent, peer.Received)), ui.TextCell(a.LimitText(peer.Bandwidth)), ui.TextCell(peer.Volume),
 		}}
 		if peer.Silent != "" {
-			row.Cells[1] = ui.PanelCell{Sign: "risk", Text: a.T("is unreachable"), Reason: peer.Silent}
+			row.Cells[1] = ui.PanelCell{Sign: "risk", Text: a.T("is unreachable"), Reason: peer.CodedSilent.Text(peer.Silent)}
 		}
 		if peer.Unconfirmed {
 			row.Buttons = []ui.Opener{a.Opener("peer-confirm", a.T("Let the VMs start"), "peer", peer.Name)}
@@ -106,7 +106,7 @@ func replicaPage(a ui.Request) error {
 	a.Health = ui.Health{Sign: cmp.Or(ui.SignOf(r.State), "well"), Title: a.T("%s is replicated from %s.", r.Machine, r.Peer)}
 	facts := ui.Panel{ID: "replication", Title: a.T("Replication"), Facts: []ui.PanelFact{
 		{Name: a.T("VM"), Value: a.NameCell(r.Machine)},
-		{Name: a.T("State"), Value: a.StateCell(r.State, r.Detail)},
+		{Name: a.T("State"), Value: a.StateCell(r.State, r.CodedDetail.Text(r.Detail))},
 		{Name: a.T("Lag"), Value: lagCell(a.Page, r)},
 		{Name: a.T("Latest restore point"), Value: ui.PanelCell{AtMs: r.PointMs}},
 		{Name: a.T("Every"), Value: ui.TextCell(a.SpanText(r.EveryMs))},

@@ -220,7 +220,7 @@ func followReplica(stream *connect.ServerStreamForClient[apipb.ReplicaUpdate], t
 		case u.Done:
 			return u, nil
 		case u.Step != "":
-			tell(i18n.Reported(u.Step))
+			tell(i18n.Reported(u.CodedStep.Text(u.Step)))
 		default:
 			tell(i18n.Say("%s of %s are copied.", quantity.Text(u.Copied), quantity.Text(u.Total)))
 		}

@@ -10,6 +10,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 )
 
 // groups renders the list of groups that are not VMs.
@@ -30,9 +31,9 @@ func groupRow(a ui.Request, g *apipb.GroupInfo) ui.PanelRow {
 	for _, r := range g.Resources {
 		resources = append(resources, r.Name)
 	}
-	state := a.StateCell(g.State, g.Detail)
+	state := a.StateCell(g.State, g.CodedDetail.Text(g.Detail))
 	if g.State == "online" {
-		state.Reason = ""
+		state.Reason = message.Text{}
 	}
 	row := ui.PanelRow{ID: g.Name, Cells: []ui.PanelCell{a.NameCell(g.Name), state, a.NameCell(g.Owner), ui.TextCell(a.SomeOf(resources))}}
 	switch {
@@ -62,7 +63,7 @@ func group(a ui.Request) (err error) {
 	v := &groupView{Resources: resourcesPanel(a, g), Policy: groupPolicyPanel(a, g)}
 	if why, _ := a.Why(g.Name); why != nil { // the page is useful without it
 		v.Runs, v.Notes = g.State == "online", why.Notes
-		v.Places = slices.DeleteFunc(append([]*apipb.NodeVerdict{{Node: why.Best, Why: why.Why}}, why.Nodes...),
+		v.Places = slices.DeleteFunc(append([]*apipb.NodeVerdict{{Node: why.Best, Why: why.Why, CodedWhy: why.CodedWhy}}, why.Nodes...),
 			func(n *apipb.NodeVerdict) bool { return n.Node == "" || n.Node == g.Owner && v.Runs })
 	}
 	a.Health = ui.Health{
@@ -72,7 +73,7 @@ func group(a ui.Request) (err error) {
 		a.Health.Title = a.T("%s runs on %s.", g.Name, g.Owner)
 	}
 	if g.Detail != "" {
-		a.Health.Texts = []string{i18n.Sentence(a.ReportedText(g.Detail))}
+		a.Health.Texts = []string{i18n.Sentence(a.ReportedText(g.CodedDetail.Text(g.Detail)))}
 	}
 	switch {
 	case g.Type == cluster.TypeCluster: // the cluster's own group cannot be stopped or moved
@@ -116,7 +117,7 @@ func resourcesPanel(a ui.Request, g *apipb.GroupInfo) ui.Panel {
 		}
 		row := ui.PanelRow{
 			ID: r.Name, Cells: []ui.PanelCell{
-				{Text: r.Name, Detail: r.Type}, a.StateCell(r.State, r.Detail), ui.TextCell(strings.Join(settings, " ")),
+				{Text: r.Name, Detail: r.Type}, a.StateCell(r.State, r.CodedDetail.Text(r.Detail)), ui.TextCell(strings.Join(settings, " ")),
 			},
 			Buttons: []ui.Opener{a.Opener("resource", a.T("Change"), "name", g.Name, "resource", r.Name)},
 		}

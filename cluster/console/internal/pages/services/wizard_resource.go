@@ -9,6 +9,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 	"quorate/resources"
 )
 
@@ -204,7 +205,7 @@ func prepareResource(a ui.Request, in ui.Input) (ui.Plan, error) {
 		Run: ui.Reporting(ui.Service.ResourceSet, r, func(res *apipb.ResourceSetResponse) ui.Outcome {
 			end := ui.Outcome{Text: i18n.Say("The resource %s was saved.", r.Name)}
 			for _, note := range res.Notes {
-				end.Facts = append(end.Facts, ui.Fact{Name: a.T("Warning"), Text: a.ReportedText(note)})
+				end.Facts = append(end.Facts, ui.Fact{Name: a.T("Warning"), Text: a.ReportedText(message.Plain(note))})
 			}
 			return end
 		}),

@@ -5,6 +5,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 )
 
 // Row is a volume with its throughput and how the nodes access it.
@@ -75,7 +76,10 @@ func disksPanel(a ui.Request) ui.Panel {
 			}
 		}
 		p.Rows = append(p.Rows, ui.PanelRow{ID: d.Id, Cells: []ui.PanelCell{
-			{Text: d.Name, Detail: d.Id}, {Text: a.Word(d.Role), Detail: usedBy}, ui.SizeCell(d.Size), a.StateCell(d.State, ""), a.NameCell(owner),
+			{Text: d.Name, Detail: d.Id},
+			{Text: a.Word(d.Role), Detail: usedBy},
+			ui.SizeCell(d.Size), a.StateCell(d.State, message.Text{}),
+			a.NameCell(owner),
 		}})
 	}
 	return p

@@ -12,6 +12,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 	"quorate/internal/quantity"
 )
 
@@ -36,7 +37,10 @@ func sanPage(a ui.Request) error {
 		}
 		luns.Notes = append(luns.Notes, t.Withheld...)
 		for _, l := range t.Luns {
-			row := ui.PanelRow{ID: l.Url, Cells: []ui.PanelCell{{Text: l.Id, Detail: l.Url}, ui.SizeCell(l.Size), {Reason: l.Holds}, {}}}
+			row := ui.PanelRow{
+				ID:    l.Url,
+				Cells: []ui.PanelCell{{Text: l.Id, Detail: l.Url}, ui.SizeCell(l.Size), {Reason: message.Plain(l.Holds)}, {}},
+			}
 			if i := slices.IndexFunc(a.Status.Disks, func(d *apipb.DiskInfo) bool { return d.Id == l.Id }); i >= 0 {
 				row.Cells[3] = ui.TextCell(a.Status.Disks[i].Name)
 			} else {
@@ -55,7 +59,7 @@ func sanPage(a ui.Request) error {
 		func(p *apipb.SanPathInfo) ui.PanelRow {
 			return ui.PanelRow{
 				ID:    fmt.Sprint(p.Disk, p.Node, p.Portal),
-				Cells: []ui.PanelCell{ui.TextCell(p.Disk), a.NameCell(p.Node), ui.TextCell(p.Portal), a.StateCell(p.State, p.Reason)},
+				Cells: []ui.PanelCell{ui.TextCell(p.Disk), a.NameCell(p.Node), ui.TextCell(p.Portal), a.StateCell(p.State, message.Plain(p.Reason))},
 			}
 		})
 	return nil
@@ -137,7 +141,7 @@ var addDisks = ui.Wizard{
 				end.Text = i18n.Say("Added: %s.", strings.Join(added, ", "))
 			}
 			for _, text := range res.Skipped {
-				end.Facts = append(end.Facts, ui.Fact{Name: a.T("Skipped"), Text: a.ReportedText(text)})
+				end.Facts = append(end.Facts, ui.Fact{Name: a.T("Skipped"), Text: a.ReportedText(message.Plain(text))})
 			}
 			return end
 		})

@@ -8,6 +8,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 )
 
 func volumeNamed(s *apipb.StatusResponse, name string) (*apipb.VolumeInfo, error) {
@@ -46,7 +47,7 @@ func volumePage(a ui.Request) error {
 		},
 	}
 	if v.Directory == "" {
-		unmap := ui.PanelCell{Text: a.T("no"), Reason: v.Unmap.GetFault()}
+		unmap := ui.PanelCell{Text: a.T("no"), Reason: v.Unmap.GetCodedFault().Text(v.Unmap.GetFault())}
 		if rate := v.Unmap.GetRate(); rate > 0 {
 			unmap.Text = a.T("at up to %s", a.LimitText(uint64(rate)))
 		}
@@ -63,7 +64,8 @@ func volumePage(a ui.Request) error {
 	access := ui.Panel{ID: "access", Title: a.T("Access of the nodes"), Columns: a.Headings("Node", "State", "Pauses", "Longest pause")}
 	for _, on := range v.On {
 		row := ui.PanelRow{
-			ID: on.Node, Cells: []ui.PanelCell{a.NameCell(on.Node), a.StateCell(on.State, on.Reason), ui.NumberCell(on.Pauses), {}},
+			ID:    on.Node,
+			Cells: []ui.PanelCell{a.NameCell(on.Node), a.StateCell(on.State, on.CodedReason.Text(on.Reason)), ui.NumberCell(on.Pauses), {}},
 		}
 		if on.Pauses > 0 {
 			row.Cells[3] = ui.TextCell(a.SpanText(on.LongestPauseMs))
@@ -82,7 +84,7 @@ func volumePage(a ui.Request) error {
 		Empty: a.T("There are none."),
 	}
 	ui.ShowPaged(a, vms, stored, func(g *apipb.GroupInfo) []string { return []string{g.Name} }, func(g *apipb.GroupInfo) ui.PanelRow {
-		return ui.PanelRow{ID: g.Name, Cells: []ui.PanelCell{a.NameCell(g.Name), a.StateCell(g.State, ""), a.NameCell(g.Owner)}}
+		return ui.PanelRow{ID: g.Name, Cells: []ui.PanelCell{a.NameCell(g.Name), a.StateCell(g.State, message.Text{}), a.NameCell(g.Owner)}}
 	})
 	return nil
 }

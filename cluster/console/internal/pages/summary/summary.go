@@ -9,6 +9,7 @@ import (
 	"quorate/cluster/console/internal/pages/migrations"
 	"quorate/cluster/console/internal/pages/storage"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/message"
 )
 
 type summaryView struct {
@@ -98,7 +99,7 @@ func ownVMsPanel(a ui.Request) *ui.Panel {
 	for _, g := range a.Status.Groups {
 		if ui.IsMachine(g) && len(p.Rows) < maxOwnVMs {
 			p.Rows = append(p.Rows, ui.PanelRow{
-				ID: g.Name, Cells: []ui.PanelCell{a.NameCell(g.Name), a.StateCell(g.State, ""), ui.SizeCell(int64(g.MemoryMib) << 20)},
+				ID: g.Name, Cells: []ui.PanelCell{a.NameCell(g.Name), a.StateCell(g.State, message.Text{}), ui.SizeCell(int64(g.MemoryMib) << 20)},
 			})
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/catalog"
 	"quorate/internal/quantity"
 )
 
@@ -44,12 +45,12 @@ func hasEnded(t *apipb.TaskInfo) bool {
 }
 
 func waitsForKey(t *apipb.TaskInfo) bool {
-	return !hasEnded(t) && strings.Contains(t.Reason, "clusterctl backup unlock")
+	return !hasEnded(t) && catalog.Contains(t.CodedReason.Text(t.Reason), catalog.KeyNeeded)
 }
 
 // taskState shows the state of a task, and its progress if that is known.
 func taskState(p *ui.Page, t *apipb.TaskInfo) ui.PanelCell {
-	c := p.StateCell(t.State, t.Reason)
+	c := p.StateCell(t.State, t.CodedReason.Text(t.Reason))
 	if t.State == "running" && t.Total > 0 {
 		c.Text, c.Gauge = ui.Percent(float64(t.Percent)), new(int64(t.Percent))
 		c.Detail = ui.Unbroken(quantity.Text(t.Done)) + " / " + ui.Unbroken(quantity.Text(t.Total))
@@ -146,7 +147,7 @@ func tasksPage(a ui.Request) error {
 		return ui.PanelRow{
 			Buttons: []ui.Opener{UnlockButton(a, t)},
 			ID:      strconv.FormatUint(t.Id, 10), Acts: taskButtons(a.Page, t, ui.GroupNamed(a.Status, t.Machine).GetTags()), Cells: []ui.PanelCell{
-				{Text: operationTitle(a.Page, t), Reason: t.Detail},
+				{Text: operationTitle(a.Page, t), Reason: t.CodedDetail.Text(t.Detail)},
 				a.NameCell(t.Machine), taskState(a.Page, t), began,
 				ui.TextCell(cmp.Or(t.By, a.T("the cluster itself"))),
 			},

@@ -8,6 +8,7 @@ import (
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
 	"quorate/cluster/console/internal/vmstart"
+	"quorate/internal/message"
 	"quorate/internal/trash"
 )
 
@@ -35,7 +36,7 @@ func trashPage(a ui.Request) error {
 	}
 	res := ui.ReadPart(a, &p, ui.Service.TrashList, &apipb.TrashListRequest{})
 	for _, text := range res.GetUnreadable() {
-		p.Faults = append(p.Faults, a.T("This cannot be read: %s", i18n.Reported(text)))
+		p.Faults = append(p.Faults, a.T("This cannot be read: %s", i18n.Reported(message.Plain(text))))
 	}
 	entries := res.GetEntries()
 	slices.Reverse(entries)
@@ -98,7 +99,7 @@ var restoreFromTrash = ui.Wizard{
 			Run: ui.Reporting(ui.Service.TrashRestore, request(false), func(res *apipb.TrashRestoreResponse) ui.Outcome {
 				end := ui.Outcome{Text: i18n.Say("%s was restored.", res.Name), Made: res.Name, ShowsPage: true}
 				for _, text := range res.Warnings {
-					end.Facts = append(end.Facts, ui.Fact{Name: a.T("Warning"), Text: a.ReportedText(text)})
+					end.Facts = append(end.Facts, ui.Fact{Name: a.T("Warning"), Text: a.ReportedText(message.Plain(text))})
 				}
 				return end
 			}),
@@ -112,7 +113,7 @@ var restoreFromTrash = ui.Wizard{
 			})
 		}
 		if res.NotKept != "" {
-			p.Warning = a.T("The current state of %s will be lost: %s", res.Name, i18n.Reported(res.NotKept))
+			p.Warning = a.T("The current state of %s will be lost: %s", res.Name, i18n.Reported(res.CodedNotKept.Text(res.NotKept)))
 		} else if res.Replaces {
 			p.Warning = a.T("The current state of %s goes to the trash.", res.Name)
 		}

@@ -196,7 +196,7 @@ func (v *machineView) fillOverview(a ui.Request) {
 		v.Move, _ = migrations.ProgressOfVM(a, g.Name)
 	}
 	if v.Why, _ = a.Why(g.Name); v.Why != nil {
-		v.Places = slices.DeleteFunc(append([]*apipb.NodeVerdict{{Node: v.Why.Best, Why: v.Why.Why}}, v.Why.Nodes...),
+		v.Places = slices.DeleteFunc(append([]*apipb.NodeVerdict{{Node: v.Why.Best, Why: v.Why.Why, CodedWhy: v.Why.CodedWhy}}, v.Why.Nodes...),
 			func(n *apipb.NodeVerdict) bool { return n.Node == "" || n.Node == g.Owner && v.Runs() })
 	}
 	var usage *apipb.VmUsageInfo
@@ -300,7 +300,7 @@ func machineHealth(p *ui.Page, g *apipb.GroupInfo, why *apipb.ExplainResponse) u
 		h.Acts = []ui.Button{off}
 	}
 	if g.Detail != "" && g.State != "online" {
-		h.Texts = append(h.Texts, i18n.Sentence(p.ReportedText(g.Detail)))
+		h.Texts = append(h.Texts, i18n.Sentence(p.ReportedText(g.CodedDetail.Text(g.Detail))))
 	}
 	return h
 }

@@ -141,7 +141,7 @@ var startSelectedVMs = selectionForm{
 		return vmStep{a.T("Start"), line, func(ctx context.Context, api ui.Service) (string, error) {
 			res, err := ui.Message(api.VmStart(ctx, connect.NewRequest(r)))
 			if res.GetWarning() != "" && r.Place.IfFits {
-				return "", i18n.Fault("it was not started for lack of capacity: %s", i18n.Reported(res.Warning))
+				return "", i18n.Fault("it was not started for lack of capacity: %s", i18n.Reported(res.CodedWarning.Text(res.Warning)))
 			}
 			return a.T("runs on %s", res.GetGroup().GetOwner()), err
 		}}, nil

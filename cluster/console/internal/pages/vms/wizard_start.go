@@ -52,7 +52,8 @@ func prepareStart(a ui.Request, in ui.Input, m *vmDetails) (ui.Plan, error) {
 	}
 	if res.Warning != "" {
 		p.Warning = strings.Join([]string{
-			a.T("There is not enough capacity: %s.", i18n.Reported(res.Warning)), a.T("All VMs on that node may become slow, or be killed."),
+			a.T("There is not enough capacity: %s.", i18n.Reported(res.CodedWarning.Text(res.Warning))),
+			a.T("All VMs on that node may become slow, or be killed."),
 		}, " ")
 	}
 	return p, nil

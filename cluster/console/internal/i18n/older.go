@@ -9,11 +9,11 @@ import (
 	"sync"
 )
 
-// The cluster stores and reports events, problems and reasons as English sentences, also those that earlier versions
-// wrote. So the console translates a text by finding the pattern from which it was made.
+// A text that an older version or database format has stored has no code. The console translates it by finding the pattern from
+// which it was made. The patterns are those of the releases up to f3139bd1, and get no additions.
 
-//go:embed russian_reports.txt
-var russianReports string
+//go:embed older_russian.txt
+var olderSentences string
 
 // reportPattern is a sentence of the cluster with its translation.
 type reportPattern struct {
@@ -49,7 +49,7 @@ var (
 
 // reportPatterns returns the patterns, the most specific first.
 var reportPatterns = sync.OnceValue(func() (all []reportPattern) {
-	lines := slices.DeleteFunc(strings.Split(russianReports, "\n"), func(line string) bool { return line == "" || line[0] == '#' })
+	lines := slices.DeleteFunc(strings.Split(olderSentences, "\n"), func(line string) bool { return line == "" || line[0] == '#' })
 	for entry := range slices.Chunk(lines, 2) {
 		all = append(all, newReportPattern(entry[0], entry[1]))
 	}
@@ -95,8 +95,8 @@ const (
 // reportTranslator translates one text.
 type reportTranslator struct{ attempts int }
 
-// russianReport translates a text of the cluster. Names, and parts without a pattern, stay as they are.
-func russianReport(text string) string {
+// olderRussian translates a text of the cluster. Names, and parts without a pattern, stay as they are.
+func olderRussian(text string) string {
 	if len(text) > maxReportBytes {
 		return text
 	}
