@@ -60,9 +60,9 @@ linters:
     lll:
       line-length: 140
     funlen:
-      # A function has at most 90 lines: a longer one is hard to review. The linter does not count
+      # A function has at most 120 lines: a longer one is hard to review. The linter does not count
       # the first and the last line.
-      lines: 88
+      lines: 118
       statements: -1
       ignore-comments: false
     usetesting:

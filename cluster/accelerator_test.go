@@ -27,13 +27,15 @@ func (w *town) loseNode2() {
 func TestFailoverPrefersNodesWithKVM(t *testing.T) {
 	for want, accelerators := range map[uint64][]string{3: {"tcg", "kvm", "kvm"}, 1: {"tcg", "tcg", "tcg"}} {
 		w := townWith(t, accelerators...)
-		if w.loseNode2(); w.State().Groups["sql"].Owner != want {
+		w.loseNode2()
+		if w.State().Groups["sql"].Owner != want {
 			t.Errorf("with the accelerators %v, placement after the failover = %s, want sql on node %d", accelerators, w.where(), want)
 		}
 	}
 	w := townWith(t, "tcg", "kvm", "kvm")
 	w.State().Nodes[3].Facts.MemoryMib = 512
-	if w.loseNode2(); w.State().Groups["sql"].Owner != 1 {
+	w.loseNode2()
+	if w.State().Groups["sql"].Owner != 1 {
 		t.Errorf("placement when no node with KVM has capacity = %s, want sql emulated on node 1", w.where())
 	}
 }
@@ -68,7 +70,8 @@ func TestVMStartsOnANodeWithKVM(t *testing.T) {
 			l := Local{Node: 2, BootID: c.bootID, Lease: true, Volumes: map[string]LocalVolume{"Volume1": {State: "direct"}}}
 			actions := actionsWhenOff(w.State(), l, w.State().Groups["off"])
 			starts := slices.ContainsFunc(actions, func(a Action) bool { _, is := a.(StartMachine); return is })
-			if w.step(); starts != c.starts || w.State().Groups["off"].Owner != c.owner {
+			w.step()
+			if starts != c.starts || w.State().Groups["off"].Owner != c.owner {
 				t.Errorf("the owner starts the VM = %v, placement = %s; want %v and the VM on node %d", starts, w.where(), c.starts, c.owner)
 			}
 		})
@@ -83,7 +86,8 @@ func TestNodeWithoutKVMDoesNotLowerTheCPUModel(t *testing.T) {
 		n.Facts.CpuVendor, n.Facts.CpuModels = "AuthenticAMD", []*pb.CpuModel{{Name: "EPYC"}}
 	}
 	want := CPUModelOf(s)
-	if s.Nodes[2].Facts.Accelerator = "tcg"; CPUModelOf(s) != want || want != "EPYC" {
+	s.Nodes[2].Facts.Accelerator = "tcg"
+	if CPUModelOf(s) != want || want != "EPYC" {
 		t.Errorf("the model is %s, and was %s", CPUModelOf(s), want)
 	}
 }

@@ -72,7 +72,8 @@ func activitiesOf(s *pb.State, g *pb.Group) (out []activity) {
 		add(activity{op: ctl.Operation, ref: ctl.Id, silent: ctl.Silent, idle: ctl.Silent})
 	}
 	state, current := g.Status.GetState(), g.Status.GetEpoch() == g.Epoch
-	switch starting := current && state == pb.GroupState_GROUP_STATE_STARTING; {
+	starting := current && state == pb.GroupState_GROUP_STATE_STARTING
+	switch {
 	case g.Desire == pb.Desire_DESIRE_STARTED && (!current || !hasProcess(state)):
 		add(activity{op: opStart, idle: !starting, silent: starting && g.Status.Detail == movedHere})
 	case g.Desire != pb.Desire_DESIRE_STARTED && !isStopped(g) && !reverting(g) && g.Saved == nil:
@@ -96,7 +97,8 @@ func addMoves(s *pb.State, g *pb.Group, add func(activity)) {
 	} else if g.Saved.GetTo() != 0 {
 		add(activity{op: opSave, ref: g.Saved.Id, detail: toNode(g.Saved.To)})
 	}
-	if m := g.StorageMove; copyingStorage(g) {
+	m := g.StorageMove
+	if copyingStorage(g) {
 		add(activity{
 			op: opStorageMove, ref: m.Id, detail: catalog.TaskToVolume.With(m.To), queued: !m.Begun, yields: yieldsInQueue(s, m.Begun),
 			finishing: m.Finishing, unshared: !sharesDisks(g),

@@ -74,7 +74,9 @@ func (d *Database) setAddress(c *pb.Command, address string) *pb.Result {
 		}
 		d.s.Groups[ClusterGroup], d.s.Cluster.LastAddressOwner = g, 0
 	}
-	g.Address, g.Restarts, g.NotBeforeMs = address, 0, 0
+	g.Address = address
+	g.Restarts = 0
+	g.NotBeforeMs = 0
 	g.Epoch++ // reports about the old address do not count for the new one
 	if g.Status == nil {
 		g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: g.Epoch, AtMs: c.AtMs}

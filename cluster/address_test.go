@@ -201,7 +201,8 @@ func TestAddressThatIsSetAgainStaysWithItsOwner(t *testing.T) {
 		d := addressed(t)
 		d.State().Cluster.Format = c.format
 		d.must(address(""))
-		if n := d.State().Nodes[1]; c.fence != nil {
+		n := d.State().Nodes[1]
+		if c.fence != nil {
 			n.State, n.Fence = pb.NodeState_NODE_STATE_DOWN, c.fence
 		}
 		again := address("192.168.100.200")

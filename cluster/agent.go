@@ -539,7 +539,9 @@ func reportVolume(s *pb.State, me *pb.Node, l Local, v *pb.Volume, have LocalVol
 			rep.ServingEpoch, worth = v.Epoch, true
 		}
 		if moved := have.Used - v.Used; have.Size != v.Size || moved >= usedGrain || -moved >= usedGrain || spaceNews(v, have.Size, have.Free) {
-			rep.Size, rep.Used, worth = have.Size, have.Used, true
+			rep.Size = have.Size
+			rep.Used = have.Used
+			worth = true
 			if have.Size > 0 {
 				rep.Free = &have.Free
 			}
@@ -775,7 +777,8 @@ func report(l Local, g *pb.Group, state pb.GroupState, detail message.Text) []Ac
 	now.Size, now.Next = localSize(l, g)
 	if was := g.Status; !here && state == pb.GroupState_GROUP_STATE_OFFLINE && detail.IsZero() && was.GetState() == state &&
 		was.Node == l.Node && was.Epoch == g.Epoch && was.Ending != pb.Ending_ENDING_UNKNOWN {
-		now.Ending, now.Detail, now.CodedDetail = was.Ending, was.Detail, was.CodedDetail // this is still the previous exit
+		now.Ending = was.Ending
+		now.Detail, now.CodedDetail = was.Detail, was.CodedDetail // this is still the previous exit
 	}
 	if was := g.Status; (m.Role == nil || sameResources(was.GetResources(), now.Resources)) && was.GetState() == state &&
 		was.GetNode() == l.Node && was.GetEpoch() == g.Epoch && was.GetDetail() == now.Detail &&

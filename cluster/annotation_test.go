@@ -34,7 +34,8 @@ func TestScheduleFollowsTags(t *testing.T) {
 	if !Covers(b, g) {
 		t.Errorf("the schedule for %v does not cover a VM with the tags %v", b.Tags, g.Tags)
 	}
-	if b.Except = []string{"sql"}; Covers(b, g) {
+	b.Except = []string{"sql"}
+	if Covers(b, g) {
 		t.Error("a schedule by tag covers a VM that it excepts")
 	}
 }

@@ -177,7 +177,11 @@ func (d *Database) missBackups(c *pb.Command, b *pb.BackupSchedule) {
 func (d *Database) endBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, outcome pb.BackupOutcome, reason message.Text) {
 	b := g.Backups
 	b.Jobs = slices.DeleteFunc(b.Jobs, func(other *pb.BackupJob) bool { return other == j })
-	j.Machine, j.Outcome, j.Reason, j.CodedReason, j.EndedMs, j.NotBeforeMs = g.Name, outcome, reason.String(), d.coded(reason), c.AtMs, 0
+	j.Machine = g.Name
+	j.Outcome = outcome
+	j.Reason, j.CodedReason = reason.String(), d.coded(reason)
+	j.EndedMs = c.AtMs
+	j.NotBeforeMs = 0
 	d.s.EndedBackups = append(d.s.EndedBackups, j)
 	d.s.EndedBackups = d.s.EndedBackups[max(len(d.s.EndedBackups)-maxEndedBackups, 0):]
 	if outcome == pb.BackupOutcome_BACKUP_OUTCOME_FAILED || outcome == pb.BackupOutcome_BACKUP_OUTCOME_MISSED {
@@ -208,7 +212,8 @@ func (d *Database) backupCancel(c *pb.Command, k *pb.BackupCancel) *pb.Result {
 		n := d.cancelBackups(c, g, catalog.CancelledByAUser.With(), func(j *pb.BackupJob) bool {
 			return (k.Machine == "" || k.Machine == g.Name) && (k.Job == 0 || k.Job == j.Id) && !IsReplicaTarget(j.Target)
 		})
-		if count += n; n > 0 {
+		count += n
+		if n > 0 {
 			machines = append(machines, g)
 		}
 	}
@@ -238,7 +243,10 @@ func (d *Database) backupBegin(c *pb.Command, k *pb.BackupBegin) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, catalog.BackupWaitsForOthers.With(g.Name, d.nodeName(g.Owner)))
 	}
 	d.s.NextBackup++
-	j.Attempts, j.Node, j.BegunMs, j.NotBeforeMs = j.Attempts+1, g.Owner, c.AtMs, 0
+	j.Attempts = j.Attempts + 1
+	j.Node = g.Owner
+	j.BegunMs = c.AtMs
+	j.NotBeforeMs = 0
 	if j.PointId == "" || mutant.On("point named by its attempt") {
 		j.PointId = fmt.Sprintf("%s-%d", time.UnixMilli(c.AtMs).UTC().Format("20060102-150405"), j.Id)
 	}

@@ -113,10 +113,14 @@ func (d *Database) backupScheduleSet(c *pb.Command, k *pb.BackupScheduleSet) *pb
 		return refuse(pb.Code_CODE_REFUSED, catalog.TooManySchedules.With(len(d.s.BackupSchedules)))
 	}
 	maps.DeleteFunc(b.Removed, func(name, _ string) bool { return !namesVM(b, name) || d.s.Groups[name].GetType() == TypeVM })
-	b.SinceMs, b.SlotMs, b.UntilMs = c.AtMs, 0, 0
+	b.SinceMs = c.AtMs
+	b.SlotMs = 0
+	b.UntilMs = 0
 	if old != nil && old.EveryMs == b.EveryMs && old.WindowFrom == b.WindowFrom && old.WindowUntil == b.WindowUntil && old.Zone == b.Zone &&
 		old.Target == b.Target {
-		b.SinceMs, b.SlotMs, b.UntilMs = old.SinceMs, old.SlotMs, old.UntilMs
+		b.SinceMs = old.SinceMs
+		b.SlotMs = old.SlotMs
+		b.UntilMs = old.UntilMs
 	} else if old != nil {
 		d.dropScheduled(c, b.Name, catalog.ScheduleWasChanged.With())
 	}

@@ -214,7 +214,9 @@ func (d *Database) checkpointsAdopt(c *pb.Command, k *pb.CheckpointsAdopt) *pb.R
 	case !isTree(found):
 		return refuse(pb.Code_CODE_INVALID, catalog.CheckpointListDamaged.With(g.Name))
 	}
-	found.Next, found.Work, found.Request = max(found.Next, was.GetNext()), was.GetWork(), was.GetRequest()
+	found.Next = max(found.Next, was.GetNext())
+	found.Work = was.GetWork()
+	found.Request = was.GetRequest()
 	g.Checkpoints = found
 	d.failRequest(c, g, catalog.UnknownCheckpointsFound.With())
 	if n := len(UsableCheckpoints(found)); n > 0 {

@@ -79,7 +79,9 @@ func (d *Database) failRequest(c *pb.Command, g *pb.Group, why message.Text) {
 	if r == nil {
 		return
 	}
-	cp.Request, cp.Failed, cp.FailedWhy, cp.CodedFailedWhy = nil, r.Id, why.String(), d.coded(why)
+	cp.Request = nil
+	cp.Failed = r.Id
+	cp.FailedWhy, cp.CodedFailedWhy = why.String(), d.coded(why)
 	d.failTask(g, opCheckpoint, why)
 	d.failTask(g, opRevert, why)
 	text := catalog.CheckpointNotMade.With(r.Name, g.Name)
@@ -128,7 +130,9 @@ func (d *Database) layerMade(c *pb.Command, g *pb.Group, k *pb.LayerMade) *pb.Re
 		return refuse(pb.Code_CODE_INVALID, catalog.VMWithoutDisks.With(g.Name))
 	}
 	cp.List = append(cp.List, &pb.Checkpoint{Id: r.Id, Name: r.Name, Parent: cp.Current, Layer: cp.Top, AtMs: c.AtMs, By: r.By})
-	cp.Current, cp.Top, cp.Disks = r.Id, r.Id, k.Disks
+	cp.Current = r.Id
+	cp.Top = r.Id
+	cp.Disks = k.Disks
 	return ok()
 }
 
@@ -142,7 +146,11 @@ func (d *Database) reverted(c *pb.Command, g *pb.Group, r *pb.CheckpointRequest)
 		return refuse(pb.Code_CODE_REFUSED, catalog.VMIsNotOff.With(g.Name))
 	}
 	cp := g.Checkpoints
-	cp.Current, cp.Top, cp.Reverted, cp.Request, g.Saved = to.Id, r.Id, r.Id, nil, nil
+	cp.Current = to.Id
+	cp.Top = r.Id
+	cp.Reverted = r.Id
+	cp.Request = nil
+	g.Saved = nil
 	prune(cp)
 	if m := to.Memory; m != nil && !r.WithoutMemory {
 		d.s.NextSave++
@@ -167,12 +175,16 @@ func (d *Database) checkpointTaken(c *pb.Command, g *pb.Group, k *pb.CheckpointT
 	if made == nil || made.Deleted || cp.Request.GetId() != made.Id {
 		return refuse(pb.Code_CODE_STALE, catalog.CheckpointRequestEnded.With(k.GetId(), g.Name))
 	}
-	made.Complete, made.Memory, made.AtMs, cp.Request = true, k.Memory, c.AtMs, nil
+	made.Complete = true
+	made.Memory = k.Memory
+	made.AtMs = c.AtMs
+	cp.Request = nil
 	with := message.Text{}
 	if k.Memory != nil {
 		with = catalog.WithMemory.With()
 	}
-	if made.Frozen = k.Frozen; k.Frozen {
+	made.Frozen = k.Frozen
+	if k.Frozen {
 		with = catalog.WithFrozenFileSystems.With()
 	}
 	d.event(&pb.Command{AtMs: c.AtMs, AskedBy: made.By}, g.Name, catalog.CheckpointMade.With(made.Name, g.Name, with))
@@ -186,7 +198,8 @@ func (d *Database) checkpointMerged(c *pb.Command, g *pb.Group, id uint64) *pb.R
 		return refuse(pb.Code_CODE_STALE, catalog.CheckpointNotMarked.With(id, g.Name))
 	}
 	applyMerge(cp, gone)
-	cp.Fault, cp.CodedFault, cp.FaultMs = "", nil, 0
+	cp.Fault, cp.CodedFault = "", nil
+	cp.FaultMs = 0
 	if len(cp.List) == 0 {
 		cp.Disks, cp.Large = nil, 0
 	}
@@ -214,12 +227,14 @@ func (d *Database) checkpointsEnd(c *pb.Command, k *pb.CheckpointsEnd) *pb.Resul
 		if cp.Fault == "" {
 			d.event(c, g.Name, catalog.CheckpointFailedMerge.With(g.Name, k.CodedFault.Text(k.Fault)))
 		}
-		cp.Fault, cp.CodedFault, cp.FaultMs = k.Fault, k.CodedFault, c.AtMs
+		cp.Fault, cp.CodedFault = k.Fault, k.CodedFault
+		cp.FaultMs = c.AtMs
 	}
 	d.interruptCheckpoints(c, g, catalog.WasInterrupted.With())
 	cp.Settled = max(cp.Settled, k.Settled)
 	if _, left := NextMerge(cp); !left && cp.Settled == cp.Revision {
-		cp.Fault, cp.CodedFault, cp.FaultMs = "", nil, 0
+		cp.Fault, cp.CodedFault = "", nil
+		cp.FaultMs = 0
 	}
 	return ok()
 }

@@ -61,7 +61,9 @@ func (d *Database) nodeDrain(c *pb.Command, k *pb.NodeDrain) *pb.Result {
 		d.eventAt(c, d.warningUnlessPlanned(true), n.Name, catalog.NodeDrain.With(n.Name, withReason(message.Plain(k.Why))))
 	}
 	// The latest request wins, including whether the drain is for a shutdown.
-	n.Drain.Force, n.Drain.Shutdown, n.Drain.Why = k.Force, k.Shutdown && !drainedForUpdate(d.s, n.Id), k.Why
+	n.Drain.Force = k.Force
+	n.Drain.Shutdown = k.Shutdown && !drainedForUpdate(d.s, n.Id)
+	n.Drain.Why = k.Why
 	n.Drain.Epoch, n.Drain.BootId = n.Epoch, n.Facts.GetBootId()
 	n.Drain.Stops = k.Shutdown && FormatOf(d.s) >= plannedFormat
 	return ok()
@@ -97,7 +99,9 @@ func (d *Database) nodeDrained(c *pb.Command, k *pb.NodeDrained) *pb.Result {
 	if left := Undrained(d.s, n); len(left) > 0 && !mutant.On("drained before it is empty") {
 		return refuse(pb.Code_CODE_STALE, catalog.NodeStillHas.With(n.Name, message.ListOf(left, ", ")))
 	}
-	n.Drain.DoneMs, n.Drain.Waits, n.Drain.CodedWaits, n.Drain.Setbacks = max(c.AtMs, 1), "", nil, nil
+	n.Drain.DoneMs = max(c.AtMs, 1)
+	n.Drain.Waits, n.Drain.CodedWaits = "", nil
+	n.Drain.Setbacks = nil
 	d.event(c, n.Name, catalog.NodeDrained.With(n.Name, withNames(catalog.ListMovedAway.With(),
 		slices.Concat(n.Drain.Away, n.Drain.AwayVolumes)), withNames(catalog.ListStoppedForDrain.With(), n.Drain.Held)))
 	return ok()
@@ -130,7 +134,8 @@ func blocksDrain(s *pb.State, g *pb.Group, n *pb.Node) bool {
 	if g.Migration.GetTo() == n.Id || g.Saved.GetTo() == n.Id || g.Saving.GetTo() == n.Id {
 		return true
 	}
-	switch st := g.Status; {
+	st := g.Status
+	switch {
 	case g.Owner != n.Id:
 		return false
 	case g.Type == TypeCluster:
@@ -260,7 +265,10 @@ func (d *Database) drainHold(c *pb.Command, k *pb.DrainHold) *pb.Result {
 		}
 		d.beginSave(c, g, 0)
 	} else {
-		g.Desire, g.HardStop, g.Restarts, g.NotBeforeMs = pb.Desire_DESIRE_STOPPED, false, 0, 0
+		g.Desire = pb.Desire_DESIRE_STOPPED
+		g.HardStop = false
+		g.Restarts = 0
+		g.NotBeforeMs = 0
 		d.event(c, g.Name, catalog.GroupWantedStoppedForDrain.With(g.Name, n.Name))
 	}
 	if !slices.Contains(n.Drain.Held, g.Name) {

@@ -43,13 +43,29 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	if d.s.Groups == nil {
 		d.s.Groups = map[string]*pb.Group{}
 	}
-	g.Saving, g.Saved, g.NotSaved, g.CodedNotSaved, g.Resumed = nil, nil, "", nil, 0
-	g.Policy, g.Failovers, g.Away, g.Health, g.Answers = nil, nil, 0, nil, nil
-	g.Next, g.StopTimeoutMs, g.Checkpoints = nil, 0, nil
+	g.Saving = nil
+	g.Saved = nil
+	g.NotSaved, g.CodedNotSaved = "", nil
+	g.Resumed = 0
+	g.Policy = nil
+	g.Failovers = nil
+	g.Away = 0
+	g.Health = nil
+	g.Answers = nil
+	g.Next = nil
+	g.StopTimeoutMs = 0
+	g.Checkpoints = nil
 	g.Identity, g.LostFiles = nil, nil
-	g.Control, g.Tags, g.Guest, g.HeldByShutdown = nil, nil, nil, false
+	g.Control = nil
+	g.Tags = nil
+	g.Guest = nil
+	g.HeldByShutdown = false
 	g.Backups = d.firstBackups(c)
-	g.Epoch, g.Desire, g.Migration, g.StorageMove, g.Restarts = 1, pb.Desire_DESIRE_STOPPED, nil, nil, 0
+	g.Epoch = 1
+	g.Desire = pb.Desire_DESIRE_STOPPED
+	g.Migration = nil
+	g.StorageMove = nil
+	g.Restarts = 0
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: 1, AtMs: c.AtMs}
 	d.s.Groups[g.Name] = g
 	d.event(c, g.Name, catalog.GroupAdded.With(g.Name, d.nodeName(g.Owner)))
@@ -148,7 +164,11 @@ func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 		}
 		d.recordStart(g)
 	}
-	g.Desire, g.HardStop, g.StopTimeoutMs, g.Restarts, g.NotBeforeMs = k.Desire, k.Hard, k.StopTimeoutMs, 0, 0
+	g.Desire = k.Desire
+	g.HardStop = k.Hard
+	g.StopTimeoutMs = k.StopTimeoutMs
+	g.Restarts = 0
+	g.NotBeforeMs = 0
 	if k.Desire == pb.Desire_DESIRE_STOPPED && lostForGood(d.s, g) {
 		detail := catalog.LostWithNode.With()
 		g.Status = &pb.GroupStatus{
@@ -305,7 +325,10 @@ func (d *Database) groupReport(c *pb.Command, k *pb.GroupReport) *pb.Result {
 			d.cancelStorageMove(c, g, catalog.StartedOnOldVolume.With())
 		}
 	case pb.GroupState_GROUP_STATE_ONLINE:
-		g.Restarts, g.NotBeforeMs, g.Resumed, g.Asked = 0, 0, 0, 0
+		g.Restarts = 0
+		g.NotBeforeMs = 0
+		g.Resumed = 0
+		g.Asked = 0
 	case pb.GroupState_GROUP_STATE_FAILED:
 		g.Restarts++
 		if g.Type == TypeRole { // its resources have already been restarted by their own policies

@@ -139,7 +139,8 @@ func (d *Database) migrationSwitch(c *pb.Command, k *pb.MigrationSwitch) *pb.Res
 		CodedDetail: d.coded(detail),
 	}
 	if g.Type == TypeRole {
-		g.Status.State, g.Status.Detail, g.Status.CodedDetail = pb.GroupState_GROUP_STATE_OFFLINE, "", nil // the VM will be started on the target
+		g.Status.State = pb.GroupState_GROUP_STATE_OFFLINE
+		g.Status.Detail, g.Status.CodedDetail = "", nil // the VM will be started on the target
 	}
 	d.event(c, g.Name, catalog.MigrationSwitched.With(g.Name, d.nodeName(from), d.nodeName(g.Owner)))
 	return ok()

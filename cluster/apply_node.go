@@ -35,7 +35,9 @@ func (d *Database) nodeAdd(c *pb.Command, k *pb.NodeAdd) *pb.Result {
 	d.s.NextNode++
 	// The new node comes up like any node that was down, once the leader hears from it.
 	n.State, n.Epoch = pb.NodeState_NODE_STATE_DOWN, 0
-	n.Drain, n.Returning, n.Held = nil, nil, ""
+	n.Drain = nil
+	n.Returning = nil
+	n.Held = ""
 	n.LostMs, n.QuarantinedMs = nil, 0
 	reason := catalog.HasNotComeUp.With()
 	n.Fence = &pb.Fence{Reason: reason.String(), CodedReason: d.coded(reason), SinceMs: c.AtMs, DoneMs: max(c.AtMs, 1)}
@@ -113,7 +115,9 @@ func (d *Database) nodeLeave(c *pb.Command, k *pb.NodeLeave) *pb.Result {
 		}
 	}
 	if !n.Leaving {
-		n.Leaving, n.Drain, n.Returning = true, nil, nil
+		n.Leaving = true
+		n.Drain = nil
+		n.Returning = nil
 		d.event(c, n.Name, catalog.NodeLeaving.With(n.Name))
 	}
 	return ok()
@@ -125,7 +129,8 @@ func CheckHandOver(s *pb.State, node uint64) error {
 	var drained *pb.Node
 	for _, n := range SortedNodes(s) {
 		if n.Id != node && n.State == pb.NodeState_NODE_STATE_UP && !n.Leaving {
-			if drained = n; n.Drain == nil {
+			drained = n
+			if n.Drain == nil {
 				return nil
 			}
 		}

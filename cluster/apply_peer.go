@@ -56,9 +56,13 @@ func (d *Database) peerAdd(c *pb.Command, k *pb.PeerAdd) *pb.Result {
 	case invited.GetPeer().GetId() != p.Id || !bytes.Equal(invited.GetSecret(), k.Secret) || c.AtMs > invited.GetUntilMs():
 		return refuse(pb.Code_CODE_REFUSED, catalog.EnrolmentLineUsed.With())
 	default:
-		p.OwnKey, p.Volume, d.s.Invitation = invited.Peer.OwnKey, invited.Peer.Volume, nil
+		p.OwnKey = invited.Peer.OwnKey
+		p.Volume = invited.Peer.Volume
+		d.s.Invitation = nil
 	}
-	p.Unconfirmed, p.Silent, p.CodedSilent, p.SilentMs = was.GetUnconfirmed(), "", nil, 0
+	p.Unconfirmed = was.GetUnconfirmed()
+	p.Silent, p.CodedSilent = "", nil
+	p.SilentMs = 0
 	if was != nil && p.Bandwidth == 0 {
 		p.Bandwidth = was.Bandwidth
 	}
@@ -178,7 +182,12 @@ func mergePeerStatus(r *pb.Replica, theirs *pb.ReplicaStanding) *pb.Replica {
 	case r.Role == ended && (!theyOwn || theirs.Generation >= r.Generation): // otherwise the peer has yet to learn that replication ended
 		return nil
 	case Sends(r) && theyOwn && theirs.Generation > r.Generation && !mutant.On("site failover ignored"):
-		r.Role, r.LocalNewest, r.Final, r.Point, r.Fault, r.CodedFault, r.Off = standby, true, false, nil, "", nil, false
+		r.Role = standby
+		r.LocalNewest = true
+		r.Final = false
+		r.Point = nil
+		r.Fault, r.CodedFault = "", nil
+		r.Off = false
 	}
 	if r.Role == standby && theirs.GetRole() == standby && theirs.Generation > r.Generation {
 		r.LocalNewest = true // this record is from an old backup of the cluster, which has run the VM since
@@ -201,13 +210,15 @@ func (d *Database) peerHeard(c *pb.Command, k *pb.PeerHeard) *pb.Result {
 		d.event(c, p.Name, catalog.PeerConfirmed.With(p.Name))
 		return ok()
 	case k.Silent != "" && p.Silent == "":
-		p.Silent, p.CodedSilent, p.SilentMs = k.Silent, k.CodedSilent, c.AtMs
+		p.Silent, p.CodedSilent = k.Silent, k.CodedSilent
+		p.SilentMs = c.AtMs
 		d.event(c, p.Name, catalog.PeerLost.With(p.Name, k.CodedSilent.Text(k.Silent)))
 		return ok()
 	case k.Silent != "":
 		return ok()
 	case k.Asked && p.Silent != "":
-		p.Silent, p.CodedSilent, p.SilentMs = "", nil, 0
+		p.Silent, p.CodedSilent = "", nil
+		p.SilentMs = 0
 		d.event(c, p.Name, catalog.PeerRestored.With(p.Name))
 	}
 	if len(k.MachineTypes) > 0 {

@@ -50,9 +50,13 @@ func (d *Database) groupPolicySet(c *pb.Command, k *pb.GroupPolicySet) *pb.Resul
 		case "possible":
 			next.Possible = want.Possible
 		case "failovers":
-			next.MaxFailovers, next.FailoverPeriodMs, next.NoFailoverLimit = want.MaxFailovers, want.FailoverPeriodMs, want.NoFailoverLimit
+			next.MaxFailovers = want.MaxFailovers
+			next.FailoverPeriodMs = want.FailoverPeriodMs
+			next.NoFailoverLimit = want.NoFailoverLimit
 		case "failback":
-			next.Failback, next.FailbackFrom, next.FailbackUntil = want.Failback, want.FailbackFrom, want.FailbackUntil
+			next.Failback = want.Failback
+			next.FailbackFrom = want.FailbackFrom
+			next.FailbackUntil = want.FailbackUntil
 		case "after":
 			next.After, next.AfterDelayMs = slices.Compact(slices.Sorted(slices.Values(want.After))), want.AfterDelayMs
 		case "watch":

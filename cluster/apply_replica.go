@@ -105,7 +105,10 @@ func (d *Database) replicaEnable(c *pb.Command, k *pb.ReplicaEnable) *pb.Result 
 	if res := d.putReplica(r); res.Code != pb.Code_CODE_OK {
 		return res
 	}
-	r.Role, r.Final, r.EveryMs, r.KeepMs = primary, false, k.EveryMs, k.KeepMs
+	r.Role = primary
+	r.Final = false
+	r.EveryMs = k.EveryMs
+	r.KeepMs = k.KeepMs
 	d.event(c, g.Name, catalog.ReplicaEnabled.With(g.Name, r.Peer, time.Duration(r.EveryMs)*time.Millisecond))
 	return ok()
 }
@@ -157,7 +160,9 @@ func (d *Database) replicaLate(c *pb.Command, r *pb.Replica) *pb.Result {
 
 // recordReplicaPoint records the newest restore point of a replica.
 func (d *Database) recordReplicaPoint(c *pb.Command, r *pb.Replica, p *pb.BackupPoint, off bool) {
-	r.Point, r.Off, r.Fault, r.CodedFault = p, off, "", nil
+	r.Point = p
+	r.Off = off
+	r.Fault, r.CodedFault = "", nil
 	if lag, limit := ReplicaLag(r, c.AtMs); r.Late && lag <= limit {
 		r.Late = false
 		d.event(c, r.Machine, catalog.ReplicaCurrent.With(r.Machine))
@@ -175,7 +180,8 @@ func (d *Database) replicaSent(c *pb.Command, g *pb.Group, a *pb.BackupAttempt, 
 		d.recordReplicaPoint(c, r, k.Point, a.Off)
 		r.Job, r.Final = job.Id, r.Role == leaving && a.Off && a.Interrupted == ""
 	case k.Failed && a.Interrupted == "" && CodedBackupWaits(d.s, g).IsZero():
-		r.Job, r.Fault, r.CodedFault = job.Id, k.Reason, k.CodedReason
+		r.Job = job.Id
+		r.Fault, r.CodedFault = k.Reason, k.CodedReason
 	default:
 		d.queueBackup(c, g, job.Target, "")
 	}
@@ -210,7 +216,10 @@ func (d *Database) replicaReceive(c *pb.Command, k *pb.ReplicaReceive) *pb.Resul
 	case r.Role != standby || theirs.Generation < r.Generation:
 		return refuse(pb.Code_CODE_REFUSED, catalog.AlreadyFailedOver.With(r.Machine, here))
 	}
-	r.Generation, r.EveryMs, r.KeepMs, r.Abandoned = theirs.Generation, theirs.EveryMs, theirs.KeepMs, false
+	r.Generation = theirs.Generation
+	r.EveryMs = theirs.EveryMs
+	r.KeepMs = theirs.KeepMs
+	r.Abandoned = false
 	r.PeerScheduled = theirs.Scheduled
 	if k.Point != nil {
 		d.recordReplicaPoint(c, r, k.Point, k.Off)
@@ -238,7 +247,10 @@ func (d *Database) replicaLeave(c *pb.Command, r *pb.Replica, k *pb.ReplicaLeave
 	case k.Done && !r.Final:
 		return refuse(pb.Code_CODE_REFUSED, catalog.LastPointNotSent.With(r.Machine))
 	case k.Done:
-		r.Role, r.LocalNewest, r.SinceMs, r.Final = standby, true, c.AtMs, false
+		r.Role = standby
+		r.LocalNewest = true
+		r.SinceMs = c.AtMs
+		r.Final = false
 		d.dropReplicaJobs(g)
 		d.event(c, r.Machine, catalog.ReplicaHandedOver.With(r.Machine, r.Peer))
 		d.backupsFollowFailover(c, r.Machine)
@@ -252,7 +264,9 @@ func (d *Database) replicaLeave(c *pb.Command, r *pb.Replica, k *pb.ReplicaLeave
 		if res := d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STOPPED}); res.Code != pb.Code_CODE_OK {
 			return res
 		}
-		r.Role, r.Ran, r.Fault, r.CodedFault = leaving, ran, "", nil
+		r.Role = leaving
+		r.Ran = ran
+		r.Fault, r.CodedFault = "", nil
 	}
 	return ok()
 }

@@ -114,7 +114,8 @@ func mergeResource(r, want *pb.Resource, fields []string) error {
 		r.Settings = map[string]string{}
 	}
 	for name, value := range want.Settings {
-		if r.Settings[name] = value; value == "" {
+		r.Settings[name] = value
+		if value == "" {
 			delete(r.Settings, name)
 		}
 	}
@@ -142,7 +143,8 @@ func mergeResource(r, want *pb.Resource, fields []string) error {
 			return catalog.NoSuchResourceField.Err(f, message.ListOf(ResourceFields, ", "))
 		}
 	}
-	if r.Policy = to; proto.Equal(to, &pb.ResourcePolicy{}) {
+	r.Policy = to
+	if proto.Equal(to, &pb.ResourcePolicy{}) {
 		r.Policy = nil
 	}
 	return nil

@@ -74,7 +74,8 @@ func (d *Database) refuseTarget(g *pb.Group, to uint64) *pb.Result {
 
 func (d *Database) beginSave(c *pb.Command, g *pb.Group, to uint64) {
 	d.s.NextSave++
-	g.Saving, g.NotSaved, g.CodedNotSaved = &pb.Saving{Id: d.s.NextSave, To: to}, "", nil
+	g.Saving = &pb.Saving{Id: d.s.NextSave, To: to}
+	g.NotSaved, g.CodedNotSaved = "", nil
 	if to == 0 {
 		d.event(c, g.Name, catalog.GroupSaving.With(g.Name))
 		return
@@ -91,7 +92,8 @@ func (d *Database) cancelSave(c *pb.Command, g *pb.Group, reason message.Text) {
 		return
 	}
 	to := g.Saving.To
-	g.Saving, g.NotSaved, g.CodedNotSaved = nil, reason.String(), d.coded(reason)
+	g.Saving = nil
+	g.NotSaved, g.CodedNotSaved = reason.String(), d.coded(reason)
 	if to == 0 {
 		d.forgetHeld(g.Name)
 	}
@@ -177,7 +179,9 @@ func (d *Database) changeOwner(c *pb.Command, g *pb.Group, to uint64, why messag
 	from := g.Owner
 	g.Owner = to
 	g.Epoch++
-	g.Restarts, g.NotBeforeMs, g.Away = 0, 0, 0
+	g.Restarts = 0
+	g.NotBeforeMs = 0
+	g.Away = 0
 	d.recordMove(g.Name, from, to)
 	d.recordRuleNode(g, to)
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: to, Epoch: g.Epoch, AtMs: c.AtMs}
@@ -194,7 +198,9 @@ func (d *Database) restoreFailed(c *pb.Command, g *pb.Group, useless bool, why m
 		g.NotSaved, g.CodedNotSaved = d.split(catalog.CouldNotContinue.With(d.nodeName(g.Owner), why))
 		d.changeOwner(c, g, from, g.CodedNotSaved.Text(g.NotSaved))
 	case useless:
-		g.Saved.Fault, g.Saved.CodedFault, g.Desire, g.HardStop = why.String(), d.coded(why), pb.Desire_DESIRE_STOPPED, false
+		g.Saved.Fault, g.Saved.CodedFault = why.String(), d.coded(why)
+		g.Desire = pb.Desire_DESIRE_STOPPED
+		g.HardStop = false
 		d.event(c, g.Name, catalog.GroupStateRefused.With(g.Name, why))
 	}
 }
@@ -241,7 +247,9 @@ func (d *Database) groupDiscard(c *pb.Command, k *pb.GroupDiscard) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, catalog.NoSavedState.With(g.Name))
 	}
 	id := g.Saved.Id
-	g.Saved, g.Restarts, g.NotBeforeMs = nil, 0, 0
+	g.Saved = nil
+	g.Restarts = 0
+	g.NotBeforeMs = 0
 	d.eventAt(c, d.warningUnlessPlanned(true), g.Name, catalog.GroupDiscarded.With(g.Name))
 	return &pb.Result{Number: id}
 }

@@ -139,7 +139,11 @@ func (d *Database) shutdownHold(c *pb.Command, k *pb.ShutdownHold) *pb.Result {
 		if res := d.admit(c, g.Name, opStop); res != nil {
 			return res
 		}
-		g.Desire, g.HardStop, g.StopTimeoutMs, g.Restarts, g.NotBeforeMs = pb.Desire_DESIRE_STOPPED, false, 0, 0, 0
+		g.Desire = pb.Desire_DESIRE_STOPPED
+		g.HardStop = false
+		g.StopTimeoutMs = 0
+		g.Restarts = 0
+		g.NotBeforeMs = 0
 		d.event(c, g.Name, catalog.GroupWantedStoppedForShutdown.With(g.Name))
 	}
 	g.HeldByShutdown = true

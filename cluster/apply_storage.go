@@ -28,7 +28,10 @@ func (d *Database) diskAdd(c *pb.Command, k *pb.DiskAdd) *pb.Result {
 		d.s.Disks[n.Id] = have
 		d.event(c, have.Name, catalog.DiskAdded.With(have.Name, n.Id, n.Size>>20))
 	}
-	have.Serial, have.Size, have.Url, have.Product = n.Serial, n.Size, n.Url, n.Product
+	have.Serial = n.Serial
+	have.Size = n.Size
+	have.Url = n.Url
+	have.Product = n.Product
 	if have.NodeUrls == nil {
 		have.NodeUrls = map[uint64]string{}
 	}
@@ -106,7 +109,8 @@ func (d *Database) quorumSet(c *pb.Command, k *pb.QuorumSet) *pb.Result {
 			return res
 		}
 	}
-	q.Mode, q.Why, q.CodedWhy = k.Mode, k.Why, nil
+	q.Mode = k.Mode
+	q.Why, q.CodedWhy = k.Why, nil
 	d.event(c, ModeOf(q.Mode), catalog.QuorumSet.With(ModeOf(q.Mode), k.Why))
 	return ok()
 }
@@ -124,9 +128,14 @@ func (d *Database) replaceWitness(disk, share string, claim uint64) *pb.Result {
 		}
 	}
 	if HasWitness(q) {
-		q.FormerDisk, q.FormerShare, q.FormerVoter = q.WitnessDisk, q.WitnessShare, q.WitnessVoter
+		q.FormerDisk = q.WitnessDisk
+		q.FormerShare = q.WitnessShare
+		q.FormerVoter = q.WitnessVoter
 	}
-	q.WitnessDisk, q.WitnessShare, q.WitnessHost, q.WitnessGeneration = disk, share, 0, 0
+	q.WitnessDisk = disk
+	q.WitnessShare = share
+	q.WitnessHost = 0
+	q.WitnessGeneration = 0
 	if HasWitness(q) {
 		// A new witness is a new voter, because it does not know the votes of the old one.
 		q.WitnessVoter = max(q.WitnessVoter+1, FirstWitness)
@@ -166,7 +175,9 @@ func (d *Database) witnessDropped(c *pb.Command, k *pb.WitnessDropped) *pb.Resul
 	if q.FormerShare != "" {
 		d.event(c, q.FormerShare, catalog.WitnessDropped.With(q.FormerShare))
 	}
-	q.FormerDisk, q.FormerShare, q.FormerVoter = "", "", 0
+	q.FormerDisk = ""
+	q.FormerShare = ""
+	q.FormerVoter = 0
 	return ok()
 }
 

@@ -126,7 +126,9 @@ func (d *Database) storageMoveBegin(k *pb.StorageMoveBegin) *pb.Result {
 	if a, kept := keepsInQueue(d.s, g, opStorageMove); kept && !m.Begun {
 		return refuse(pb.Code_CODE_REFUSED, catalog.VMWaits.With(g.Name, a.describe()))
 	}
-	m.Begun, m.Finishing, m.Shared = true, m.Finishing || k.Finishing, m.Shared || k.Shared
+	m.Begun = true
+	m.Finishing = m.Finishing || k.Finishing
+	m.Shared = m.Shared || k.Shared
 	return ok()
 }
 
@@ -144,7 +146,9 @@ func (d *Database) storageMoveSwitch(c *pb.Command, k *pb.StorageMoveSwitch) *pb
 	case d.s.Volumes[m.To] == nil:
 		return notFound(catalog.NoSuchVolume.With(m.To))
 	}
-	g.Volume, m.Step, m.Moved = m.To, pb.StorageStep_STORAGE_STEP_CLEANING, true
+	g.Volume = m.To
+	m.Step = pb.StorageStep_STORAGE_STEP_CLEANING
+	m.Moved = true
 	d.event(c, g.Name, catalog.StorageMoved.With(g.Name, m.To, m.From))
 	return ok()
 }
@@ -172,7 +176,8 @@ func (d *Database) cancelStorageMove(c *pb.Command, g *pb.Group, reason message.
 		return
 	}
 	m := g.StorageMove
-	m.Step, m.Reason, m.CodedReason = pb.StorageStep_STORAGE_STEP_UNDOING, reason.String(), d.coded(reason)
+	m.Step = pb.StorageStep_STORAGE_STEP_UNDOING
+	m.Reason, m.CodedReason = reason.String(), d.coded(reason)
 	d.failTask(g, opStorageMove, reason)
 	if !m.Begun {
 		m.Step = pb.StorageStep_STORAGE_STEP_ENDED

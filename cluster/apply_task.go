@@ -124,6 +124,7 @@ func (d *Database) cancelReplication(g *pb.Group, job uint64, why message.Text) 
 	}
 	g.Backups.Jobs = slices.DeleteFunc(g.Backups.Jobs, func(j *pb.BackupJob) bool { return j.Id == job })
 	if r := d.s.Replicas[g.Name]; r != nil {
-		r.Job, r.Fault, r.CodedFault = job, why.String(), d.coded(why)
+		r.Job = job
+		r.Fault, r.CodedFault = why.String(), d.coded(why)
 	}
 }

@@ -30,7 +30,9 @@ func (d *Database) administratorAdd(c *pb.Command, k *pb.AdministratorAdd) *pb.R
 			return refuse(pb.Code_CODE_REFUSED, message.OfError(err))
 		}
 		old := certificateOf(t, k.Renews)
-		a.Role, a.Grants, a.AccountStamp = role, cloneGrants(old.GetGrants()), old.GetAccountStamp()
+		a.Role = role
+		a.Grants = cloneGrants(old.GetGrants())
+		a.AccountStamp = old.GetAccountStamp()
 	} else if res := d.checkUserRole(c, a); res != nil {
 		return res
 	}

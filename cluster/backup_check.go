@@ -46,7 +46,9 @@ func NextVerification(s *pb.State, node uint64, busyTargets ...string) (next Ver
 			// Half an interval of the backups keeps a restore point that is a little early from postponing the verification.
 			due := last == nil || last.Fault != "" || point.AtMs-last.PointMs >= b.Verification.EveryMs-b.EveryMs/2 || point.AtMs < last.PointMs
 			if at := last.GetAtMs(); due && (!is || at < oldest || at == oldest && g.Name < next.Machine) {
-				next, is, oldest = Verification{g.Name, b.Target, point, b.Verification}, true, at
+				next = Verification{g.Name, b.Target, point, b.Verification}
+				is = true
+				oldest = at
 			}
 		}
 	}

@@ -62,7 +62,9 @@ func ReportOnBackups(s *pb.State, now time.Time, zones Zones) *pb.BackupReport {
 		done        = reportSection{heading: "Backed up in the last 24 hours"}
 		verified    = reportSection{heading: "Verified in the last 24 hours"}
 	)
-	since, overdue, zone := now.Add(-reportPeriod).UnixMilli(), Overdue(s, now, zones), reportZone(s, zones)
+	since := now.Add(-reportPeriod).UnixMilli()
+	overdue := Overdue(s, now, zones)
+	zone := reportZone(s, zones)
 	at := func(ms int64) string { return time.UnixMilli(ms).In(zone).Format("2006-01-02 15:04 MST") }
 	schedules := slices.Collect(maps.Values(s.BackupSchedules))
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
@@ -130,7 +132,8 @@ func (d *Database) backupReportingSet(c *pb.Command, k *pb.BackupReportingSet) *
 	if r.GetMinute() >= 24*60 {
 		return refuse(pb.Code_CODE_INVALID, catalog.MinuteNotInDay.With(r.Minute))
 	}
-	if d.s.BackupReporting = r; r == nil {
+	d.s.BackupReporting = r
+	if r == nil {
 		d.event(c, d.s.Cluster.Name, catalog.BackupReportSetOff.With())
 		return ok()
 	}
@@ -145,7 +148,8 @@ func (d *Database) backupReport(c *pb.Command, k *pb.BackupReport) *pb.Result {
 	if r == nil || r.LastMs != k.AfterMs {
 		return refuse(pb.Code_CODE_STALE, catalog.ReportNotDue.With())
 	}
-	if r.LastMs = c.AtMs; k.Troubled {
+	r.LastMs = c.AtMs
+	if k.Troubled {
 		level = Warning
 	}
 	for i, e := range d.s.Events {

@@ -67,7 +67,8 @@ func TestBackupAfterAnOutageWaitsForThePeer(t *testing.T) {
 	a.stop()
 	a.scheduleBackups()
 	job := a.nextSlot()[0]
-	if a.alive(); BackupWaitsForPeer(a.State(), a.State().Groups["sql"], job) == "" {
+	a.alive()
+	if BackupWaitsForPeer(a.State(), a.State().Groups["sql"], job) == "" {
 		t.Error("after an outage the backup begins although the peer may have taken the VM over")
 	}
 	a.hear(b)

@@ -35,7 +35,9 @@ func beginBackup(a RunBackup) *pb.Command {
 func (d *db) endAttempt(k *pb.BackupEnd) {
 	d.t.Helper()
 	g := d.s.Groups["sql"]
-	k.Machine, k.Attempt, k.Epoch = g.Name, g.Backups.Attempt.Id, g.Epoch
+	k.Machine = g.Name
+	k.Attempt = g.Backups.Attempt.Id
+	k.Epoch = g.Epoch
 	d.must(&pb.Command{Kind: &pb.Command_BackupEnd{BackupEnd: k}})
 }
 
@@ -182,7 +184,8 @@ func TestScheduleQueuesOnceAndReportsMissedBackups(t *testing.T) {
 	if step(at(1, 21)) != 0 || step(at(1, 22)) != 1 || jobs() != 1 {
 		t.Fatalf("jobs in the first night = %d, want 1, queued at 22:00 and not before", jobs())
 	}
-	if step(at(2, 5)); jobs() != 0 ||
+	step(at(2, 5))
+	if jobs() != 0 ||
 		!strings.Contains(d.newestEvent(), "error backup-missed backups of the schedule nightly did not begin in time: sql") {
 		t.Fatalf("newest event = %q, want backup-missed and no jobs", d.newestEvent())
 	}
@@ -193,7 +196,8 @@ func TestScheduleQueuesOnceAndReportsMissedBackups(t *testing.T) {
 		t.Errorf("Overdue after missed backups = %v, want sql with the schedule nightly", late)
 	}
 	d.must(beginBackup(only[RunBackup](t, d.storageActs(2, running))))
-	if step(at(5, 6)); jobs() != 1 {
+	step(at(5, 6))
+	if jobs() != 1 {
 		t.Fatal("the end of the window ended a backup that was in progress")
 	}
 	d.endAttempt(&pb.BackupEnd{Point: &pb.BackupPoint{Id: "p", AtMs: at(4, 23).UnixMilli()}})
@@ -208,7 +212,8 @@ func TestScheduleQueuesOnceAndReportsMissedBackups(t *testing.T) {
 	}
 	// A leader whose clock is a year ahead does not suspend backups for a year.
 	step(at(370, 12))
-	if step(at(6, 23)); jobs() != 1 {
+	step(at(6, 23))
+	if jobs() != 1 {
 		t.Errorf("jobs after the clock was corrected = %d, want 1", jobs())
 	}
 }
@@ -216,7 +221,8 @@ func TestScheduleQueuesOnceAndReportsMissedBackups(t *testing.T) {
 func TestMachineRecordsWhenItGotItsName(t *testing.T) {
 	d := newDB(t)
 	g := &pb.Group{Name: "db-new"}
-	if d.renameInBackups(&pb.Command{AtMs: 5}, g, "db"); g.Backups != nil {
+	d.renameInBackups(&pb.Command{AtMs: 5}, g, "db")
+	if g.Backups != nil {
 		t.Errorf("Backups after a rename without a backup target = %v, want nil", g.Backups)
 	}
 	d.State().BackupTargets = map[string]*pb.BackupTarget{"nas": {Name: "nas"}}

@@ -390,7 +390,9 @@ func (c *Controller) balance(in Input) []*pb.Command {
 func (b *balancing) gainsFrom(by resources.Eagerness, id uint64) bool {
 	try := *b
 	try.planner = &planner{s: b.s, nodes: slices.Clone(b.nodes), with: b.with}
-	try.with.now, try.moved, try.moves = maps.Clone(b.with.now), maps.Clone(b.moved), nil
+	try.with.now = maps.Clone(b.with.now)
+	try.moved = maps.Clone(b.moved)
+	try.moves = nil
 	try.spread(by, func(from uint64) bool { return from == id }, 1)
 	return len(try.moves) > 0
 }

@@ -112,7 +112,9 @@ func ReplayBalance(recording []byte, change *pb.BalanceSet) (*Replayed, error) {
 				return nil, catalog.RecordingUnfit.Err(res.CodedMessage.Text(res.Message))
 			}
 			g := s.Groups[k.Group]
-			g.Migration, g.Owner, g.Status.Node = nil, k.To, k.To
+			g.Migration = nil
+			g.Owner = k.To
+			g.Status.Node = k.To
 			d.holdings.follow(s, g.Name)
 			why := k.CodedBalance.Text(k.Balance)
 			out.Moves, out.AtMS = append(out.Moves, BalanceMove{Group: g.Name, From: from, To: k.To, Why: why.String(), CodedWhy: why}),

@@ -18,7 +18,9 @@ import (
 // implementation that recomputes all sums for each move.
 func TestBalanceMatchesReference(t *testing.T) {
 	now := time.UnixMilli(1_800_000_000_000)
-	spread, ruled, none := 0, 0, 0
+	spread := 0
+	ruled := 0
+	none := 0
 	for seed := range uint64(5000) {
 		r := rand.New(rand.NewPCG(seed, 11))
 		s := randomCluster(r)
@@ -326,7 +328,9 @@ func (w *balanceTwin) even() {
 				}
 				gain := w.use(from) - max(w.use(from, name), w.use(id, name))
 				if w.use(from)-w.use(id, name) >= by.Gap && gain > cost && (best == nil || gain-cost > most) {
-					best, to, most = g, id, gain-cost
+					best = g
+					to = id
+					most = gain - cost
 				}
 			}
 		}

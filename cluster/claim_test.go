@@ -71,11 +71,13 @@ func TestWaitingClaimsAreGrantedInTheirOrder(t *testing.T) {
 		{func() { d.endAttempt(&pb.BackupEnd{}) }, []bool{true, false}},
 		{func() { d.must(endTask(first)) }, []bool{false, true}},
 	} {
-		if step.do(); !slices.Equal(granted(), step.want) || slices.ContainsFunc(d.ownerActs(true), is[RunBackup]) {
+		step.do()
+		if !slices.Equal(granted(), step.want) || slices.ContainsFunc(d.ownerActs(true), is[RunBackup]) {
 			t.Fatalf("after step %d the claims are granted: %v, want %v, and no backup", i, granted(), step.want)
 		}
 	}
-	if d.must(endTask(second)); !slices.ContainsFunc(d.ownerActs(true), is[RunBackup]) {
+	d.must(endTask(second))
+	if !slices.ContainsFunc(d.ownerActs(true), is[RunBackup]) {
 		t.Error("the backup is not repeated after the changes")
 	}
 }

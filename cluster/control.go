@@ -120,7 +120,9 @@ func (d *Database) groupControlEnd(c *pb.Command, k *pb.GroupControlEnd) *pb.Res
 	}
 	setState := func(state pb.GroupState, detail message.Text) {
 		if g.Status.State != state || g.Status.Detail != detail.String() {
-			g.Status.State, g.Status.Detail, g.Status.CodedDetail, g.Status.AtMs = state, detail.String(), d.coded(detail), c.AtMs
+			g.Status.State = state
+			g.Status.Detail, g.Status.CodedDetail = detail.String(), d.coded(detail)
+			g.Status.AtMs = c.AtMs
 			d.event(c, g.Name, catalog.GroupStateControl.With(g.Name, GroupStateOf(state), d.nodeName(g.Owner), withReason(detail)))
 		}
 	}

@@ -164,7 +164,8 @@ func (c *Controller) Step(in Input) Decisions {
 		cmd.Term = in.Term
 	}
 	// The view is always computed, because it tracks which members are unreachable.
-	if view := c.votes.View(in); !in.Changing {
+	view := c.votes.View(in)
+	if !in.Changing {
 		d.Changes = quorum.Next(view)
 	}
 	return d

@@ -57,7 +57,8 @@ func DrainPlan(s *pb.State, node uint64, now time.Time) []Leave {
 		if l.Kind != kindMachine || s.Groups[l.Name].GetType() != TypeRole {
 			continue
 		}
-		if plan[i].Kind = kindRole; l.How == LeaveLive {
+		plan[i].Kind = kindRole
+		if l.How == LeaveLive {
 			plan[i].How = LeaveAnew
 		}
 	}
@@ -86,7 +87,8 @@ func drainPlan(s *pb.State, h *Holdings, node uint64, groups []*pb.Group, wallMS
 		l := Leave{Name: g.Name, Kind: kindAddress, How: LeaveHands, To: addressElsewhere(s, g, node)}
 		if l.To == 0 {
 			why := catalog.NoOtherNodeForAddress.With(g.Address)
-			l.How, l.Why, l.CodedWhy = LeaveNot, why.String(), why
+			l.How = LeaveNot
+			l.Why, l.CodedWhy = why.String(), why
 		}
 		out = append(out, l)
 	}
@@ -148,28 +150,37 @@ func (p *planner) leave(g *pb.Group) Leave {
 	switch owner := p.s.Nodes[g.Owner]; {
 	case shuttingDown(p.s) && mayHaveProcess(g):
 		why := catalog.BecauseShutDown.With()
-		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
+		l.How = LeaveWaits
+		l.Why, l.CodedWhy = why.String(), why
 	case shuttingDown(p.s):
 		why := catalog.BecauseShutDown.With()
-		l.How, l.Why, l.CodedWhy = LeaveStays, why.String(), why
+		l.How = LeaveStays
+		l.Why, l.CodedWhy = why.String(), why
 	case owner.GetState() != pb.NodeState_NODE_STATE_UP && !isStopped(g):
 		why := catalog.OwnerDownTakenOver.With(nodeNamed(p.s, g.Owner))
-		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
+		l.How = LeaveWaits
+		l.Why, l.CodedWhy = why.String(), why
 	case g.Migration != nil:
 		why := catalog.BeingMoved.With()
-		l.How, l.To, l.Why, l.CodedWhy = LeaveWaits, g.Migration.To, why.String(), why
+		l.How = LeaveWaits
+		l.To = g.Migration.To
+		l.Why, l.CodedWhy = why.String(), why
 	case g.Saving != nil || g.Saved.GetTo() != 0:
 		why := catalog.BeingSaved.With()
-		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
+		l.How = LeaveWaits
+		l.Why, l.CodedWhy = why.String(), why
 	case g.Control != nil && !g.Control.Paused:
 		why := catalog.ControlInProgress.With(controlState(g.Control))
-		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
+		l.How = LeaveWaits
+		l.Why, l.CodedWhy = why.String(), why
 	case activeStorageMove(g) != nil:
 		why := catalog.FilesBeingMoved.With(storageMoveHint(p.s, g))
-		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
+		l.How = LeaveWaits
+		l.Why, l.CodedWhy = why.String(), why
 	case g.Checkpoints.GetRequest() != nil, isStopped(g) && checkpointsBusy(g):
 		why := catalog.CheckpointsBeingChanged.With()
-		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
+		l.How = LeaveWaits
+		l.Why, l.CodedWhy = why.String(), why
 	case isStopped(g):
 		l.How, l.To, l.Why = p.place(g, LeaveOff)
 		if l.How == LeaveNot {
@@ -177,27 +188,33 @@ func (p *planner) leave(g *pb.Group) Leave {
 		}
 	case g.Desire != pb.Desire_DESIRE_STARTED:
 		why := catalog.BeingStopped.With()
-		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
+		l.How = LeaveWaits
+		l.Why, l.CodedWhy = why.String(), why
 	case g.Saved != nil && !drained(owner):
 		why := catalog.ContinuingFromSavedState.With()
-		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
+		l.How = LeaveWaits
+		l.Why, l.CodedWhy = why.String(), why
 	case current && (state == pb.GroupState_GROUP_STATE_OFFLINE || state == pb.GroupState_GROUP_STATE_FAILED):
 		l.How, l.To, l.Why = p.place(g, LeaveStart)
 	case current && state == pb.GroupState_GROUP_STATE_ONLINE && filling(g):
 		why := catalog.DisksBeingCopied.With()
-		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
+		l.How = LeaveWaits
+		l.Why, l.CodedWhy = why.String(), why
 	case current && state == pb.GroupState_GROUP_STATE_ONLINE:
 		l.How, l.To, l.Why = p.place(g, LeaveLive)
 		if first := p.with.waitsForMove(g, l.To); l.How == LeaveLive && first != "" {
 			why := catalog.FollowsVM.With(first)
-			l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
+			l.How = LeaveWaits
+			l.Why, l.CodedWhy = why.String(), why
 		}
 	case current && state == pb.GroupState_GROUP_STATE_PAUSED:
 		why := catalog.PausedBecause.With(withReason(g.Status.CodedDetail.Text(g.Status.Detail)))
-		l.How, l.Why, l.CodedWhy = LeaveNot, why.String(), why
+		l.How = LeaveNot
+		l.Why, l.CodedWhy = why.String(), why
 	default:
 		why := catalog.InState.With(GroupStateOf(state))
-		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
+		l.How = LeaveWaits
+		l.Why, l.CodedWhy = why.String(), why
 	}
 	return l
 }
@@ -278,14 +295,18 @@ func leaveVolume(s *pb.State, v *pb.Volume, have map[uint64]int) Leave {
 	switch {
 	case v.MoveTo != 0:
 		why := catalog.CoordinatorBeingMoved.With()
-		l.How, l.To, l.Why, l.CodedWhy = LeaveWaits, v.MoveTo, why.String(), why
+		l.How = LeaveWaits
+		l.To = v.MoveTo
+		l.Why, l.CodedWhy = why.String(), why
 	case wantsClosed(v):
 		why := catalog.BeingClosed.With()
-		l.How, l.Why, l.CodedWhy = LeaveWaits, why.String(), why
+		l.How = LeaveWaits
+		l.Why, l.CodedWhy = why.String(), why
 	default:
 		if l.To = nextCoordinator(s, v, have, 0, v.Coordinator); l.To == 0 {
 			why := catalog.NoOtherNodeReachesIt.With()
-			l.How, l.Why, l.CodedWhy = LeaveNot, why.String(), why
+			l.How = LeaveNot
+			l.Why, l.CodedWhy = why.String(), why
 		}
 	}
 	return l

@@ -69,7 +69,9 @@ func TestNodeThatCannotOpenAVolumeDoesNotBlockIt(t *testing.T) {
 	evicted := func(owes time.Duration) bool {
 		l := at(d, 2, "sql")
 		v := l.Volumes["Volume1"]
-		v.State, v.Holders, v.Owing = "paused", map[uint64]uint64{1: 0, 2: 1}, map[uint64]time.Duration{1: owes}
+		v.State = "paused"
+		v.Holders = map[uint64]uint64{1: 0, 2: 1}
+		v.Owing = map[uint64]time.Duration{1: owes}
 		l.Volumes["Volume1"] = v
 		a, ok := find[Coordinate](Act(d.State(), l))
 		return ok && slices.Equal(a.Evicted, []uint64{1}) && a.Until[1] == 1

@@ -50,7 +50,8 @@ func (d *Database) recordProof(c *pb.Command, n *pb.Node, p *pb.Proof) {
 
 func (d *Database) recordOwner(c *pb.Command, g *pb.Group, from uint64) {
 	if r := d.recordOf(d.s.Nodes[from]); r != nil && g.Desire == pb.Desire_DESIRE_STARTED {
-		if r.Count++; len(r.Groups) < maxRecorded {
+		r.Count++
+		if len(r.Groups) < maxRecorded {
 			r.Groups = append(r.Groups, &pb.FailoverGroup{Name: g.Name, To: g.Owner, Epoch: g.Epoch, Placed: stamp(c)})
 		}
 	}

@@ -71,7 +71,8 @@ func TestMergeWaitsForTheCopyOfTheDisks(t *testing.T) {
 	d.must(beginWork())
 	d.must(d.endFill())
 	d.endWork("")
-	if d.taskOf(opMerge); slices.ContainsFunc(d.ownerActs(true), is[FillDisks]) {
+	d.taskOf(opMerge)
+	if slices.ContainsFunc(d.ownerActs(true), is[FillDisks]) {
 		t.Error("the owner still serves the disks")
 	}
 }

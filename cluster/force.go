@@ -42,7 +42,9 @@ func (d *Database) Force(node uint64, atMs int64) {
 	d.s.NextNode += skippedNodes
 	d.raiseEpochs(d.s.Cluster.Incarnation / forcedBy)
 	q := d.s.Quorum
-	q.FormerDisk, q.FormerShare, q.FormerVoter = "", "", 0
+	q.FormerDisk = ""
+	q.FormerShare = ""
+	q.FormerVoter = 0
 	if HasWitness(q) {
 		q.WitnessVoter++
 		q.WitnessHost, q.WitnessGeneration = 0, 0

@@ -82,7 +82,8 @@ func TestForceCancelsMigrations(t *testing.T) {
 		g := d.s.Groups["sql"]
 		g.Owner, g.Migration = from, &pb.Migration{Id: 1, From: from, To: to, Epoch: g.Epoch}
 		d.holdings = HoldingsOf(d.s)
-		if d.Force(1, 5); g.Migration != nil {
+		d.Force(1, 5)
+		if g.Migration != nil {
 			t.Fatalf("migration from node %d to %d after Force = %v, want nil", from, to, g.Migration)
 		}
 	}
@@ -104,7 +105,8 @@ func TestQuorumForcedOnTwoNodesMakesTwoIncarnations(t *testing.T) {
 		for _, has := range []uint64{a, b} {
 			next := newDB(t)
 			next.s.Cluster.Incarnation = has
-			if next.Force(1, 5); next.s.Cluster.Incarnation <= max(a, b) {
+			next.Force(1, 5)
+			if next.s.Cluster.Incarnation <= max(a, b) {
 				t.Fatalf("Force in incarnation %d gave %d, want more than %d", has, next.s.Cluster.Incarnation, max(a, b))
 			}
 		}

@@ -50,7 +50,9 @@ const OldestFormat = 8
 var since, informs, kept = declarations(pb.File_cluster_clusterpb_cluster_proto)
 
 func declarations(file protoreflect.FileDescriptor) (since map[protoreflect.FullName]uint32, informs, kept map[protoreflect.FullName]bool) {
-	since, informs, kept = map[protoreflect.FullName]uint32{}, map[protoreflect.FullName]bool{}, map[protoreflect.FullName]bool{}
+	since = map[protoreflect.FullName]uint32{}
+	informs = map[protoreflect.FullName]bool{}
+	kept = map[protoreflect.FullName]bool{}
 	declare := func(d protoreflect.Descriptor, came, needsNone protoreflect.ExtensionType) {
 		if format := proto.GetExtension(d.Options(), came).(uint32); format != 0 {
 			since[d.FullName()] = format

@@ -27,7 +27,8 @@ func CheckGrowth(s *pb.State, name string, memoryMiB uint64, cpus uint32) error 
 	}
 	owner := slices.DeleteFunc(Candidates(s), func(c resources.Candidate) bool { return c.ID != g.Owner })
 	for i := range owner {
-		owner[i].Up, owner[i].Unfit, owner[i].CodedUnfit = true, "", message.Text{} // the VM already runs there
+		owner[i].Up = true
+		owner[i].Unfit, owner[i].CodedUnfit = "", message.Text{} // the VM already runs there
 	}
 	if p := resources.Place(more, owner); p.Node == 0 && len(p.Rejected) > 0 {
 		return catalog.CannotGrowOnNode.Err(name, p.Rejected[0].Node, p.Rejected[0].CodedWhy.Or(p.Rejected[0].Why))
@@ -37,7 +38,9 @@ func CheckGrowth(s *pb.State, name string, memoryMiB uint64, cpus uint32) error 
 	}
 	grown := proto.CloneOf(s)
 	g = grown.Groups[name]
-	g.MemoryMib, g.Cpus, g.Next = g.MemoryMib+more.MemoryMiB, g.Cpus+uint32(more.CPUs), nil
+	g.MemoryMib = g.MemoryMib + more.MemoryMiB
+	g.Cpus = g.Cpus + uint32(more.CPUs)
+	g.Next = nil
 	if short := Shortages(grown, HoldingsOf(grown), nil, 0); len(short) > 0 {
 		return catalog.GrowthUsesReserve.Err(name, reserveWords(s), CodedDescribeShortage(grown, short[0]))
 	}

@@ -29,7 +29,11 @@ func (d *Database) shutDown(c *pb.Command, g *pb.Group, staysOff bool) {
 	case g.Desire != pb.Desire_DESIRE_STARTED, Restarting(g):
 	case staysOff:
 		d.forgetHeld(g.Name)
-		g.Desire, g.HardStop, g.StopTimeoutMs, g.Restarts, g.NotBeforeMs = pb.Desire_DESIRE_STOPPED, false, 0, 0, 0
+		g.Desire = pb.Desire_DESIRE_STOPPED
+		g.HardStop = false
+		g.StopTimeoutMs = 0
+		g.Restarts = 0
+		g.NotBeforeMs = 0
 	default:
 		g.Restarts, g.NotBeforeMs = 1, c.AtMs+restartDelay
 	}

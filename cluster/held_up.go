@@ -76,7 +76,9 @@ func (c *Controller) blocksVolume(in Input, n *pb.Node) message.Text {
 		if at.GetState() != pb.NodeState_NODE_STATE_UP || st.GetNodeEpoch() != at.Epoch || st.State == PathLost || wantsClosed(v) {
 			continue
 		}
-		silent, others, itself := 0, 0, false
+		silent := 0
+		others := 0
+		itself := false
 		holds := func(n *pb.Node) bool {
 			return slices.ContainsFunc(st.HeldUp, func(h *pb.HeldUp) bool { return h.Node == n.Id && h.NodeEpoch == n.Epoch })
 		}

@@ -24,7 +24,8 @@ func TestTwoMachinesNeverRunWithOneIdentity(t *testing.T) {
 	w.refused(claim("gone", "3"), "gone")
 	w.must(claim("b", "2", "m3"))
 	w.report(a, pb.GroupState_GROUP_STATE_OFFLINE)
-	if w.must(claim("b", "2", "m2")); a.Identity != nil {
+	w.must(claim("b", "2", "m2"))
+	if a.Identity != nil {
 		t.Errorf("identity of a after b claimed its MAC address = %v, want nil, or a would start without a claim", a.Identity)
 	}
 }
@@ -45,7 +46,8 @@ func TestLostFilesAreReportedOnceAndOnlyWhileTheMachineRuns(t *testing.T) {
 		t.Errorf("the reports lost, lost, found, lost made %v events and left the lost files %v; want [1 0 1 1] and the file still lost",
 			got, LostFiles(g))
 	}
-	if w.report(g, pb.GroupState_GROUP_STATE_OFFLINE); LostFiles(g) != nil || report() != 0 {
+	w.report(g, pb.GroupState_GROUP_STATE_OFFLINE)
+	if LostFiles(g) != nil || report() != 0 {
 		t.Errorf("LostFiles of a stopped VM = %v, want nil and no event that the files were found", LostFiles(g))
 	}
 }

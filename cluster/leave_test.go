@@ -52,7 +52,9 @@ func TestNodeLeaves(t *testing.T) {
 	noVote := []quorum.Change{{Kind: quorum.Demote, ID: 2}, {Kind: quorum.Demote, ID: FirstWitness}}
 	step("VolumeAssign", noVote...)
 	step("", noVote...) // the node still has its vote, so it is not removed
-	conf.Outgoing, conf.Voters, conf.Learners = conf.Voters, []uint64{1}, []uint64{2, FirstWitness}
+	conf.Outgoing = conf.Voters
+	conf.Voters = []uint64{1}
+	conf.Learners = []uint64{2, FirstWitness}
 	step("")
 	conf.Outgoing, changing = nil, true // a node may be getting a vote
 	step("")

@@ -327,7 +327,9 @@ func checkOrder(t *testing.T, d *db, first, second pb.Operation, runs bool) {
 	if takesTurn {
 		d.must(leaveQueue(d))
 	}
-	answer, g, acts := OverlapOf(first, second), d.s.Groups["sql"], d.ownerActs(runs)
+	answer := OverlapOf(first, second)
+	g := d.s.Groups["sql"]
+	acts := d.ownerActs(runs)
 	begins := false
 	switch next := players[second]; {
 	case operations[second].kind != byOwner:
@@ -384,7 +386,8 @@ func TestEveryOperationCanBeCancelled(t *testing.T) {
 				t.Errorf("the task was begun by %q, want alice", task.By)
 			}
 			d.must(cancelTask(task.Id, true))
-			switch g := d.s.Groups["sql"]; op {
+			g := d.s.Groups["sql"]
+			switch op {
 			case opMigration:
 				d.must(&pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "sql", Id: task.Ref, Reason: "cancelled"}}})
 			case opBackup, opReplication:

@@ -15,7 +15,9 @@ import (
 // TestPlacementMatchesReference checks placement on random clusters against a slow reference implementation
 // without caches.
 func TestPlacementMatchesReference(t *testing.T) {
-	placed, stuck, short := 0, 0, 0
+	placed := 0
+	stuck := 0
+	short := 0
 	for seed := range uint64(400) {
 		r := rand.New(rand.NewPCG(seed, 7))
 		s := randomCluster(r)
@@ -275,7 +277,9 @@ func (w *twin) scores(g *pb.Group, id uint64) (scores []int64, fits, room bool) 
 			if !w.canCome(other, id) {
 				return nil, false, true
 			}
-			memory, cpus, groups = memory+other.MemoryMib, cpus+uint64(other.Cpus), groups+1
+			memory = memory + other.MemoryMib
+			cpus = cpus + uint64(other.Cpus)
+			groups = groups + 1
 		}
 	}
 	percent := uint64(w.s.Cluster.Placement.MemoryPercent)
@@ -437,7 +441,8 @@ func twinShortages(s *pb.State, wallMS int64) (out []string) {
 			out = append(out, fmt.Sprint(lost, count, memory))
 		}
 	}
-	if try(); len(out) > 0 {
+	try()
+	if len(out) > 0 {
 		return out
 	}
 	for i, a := range up {

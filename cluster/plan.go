@@ -124,7 +124,9 @@ func (p *planned) do(c *pb.Command) *pb.Result {
 		}
 	}
 	p.next++
-	c.Id, c.AtMs, c.Term = p.next, p.in.WallMS, 0
+	c.Id = p.next
+	c.AtMs = p.in.WallMS
+	c.Term = 0
 	res := p.d.execute(c)
 	p.in.Holdings = p.d.holdings
 	return res
@@ -162,7 +164,8 @@ func (p *planned) groups() []Loss {
 			l := Loss{Group: k.Name, From: g.Owner, To: k.To, Why: why.String(), CodedWhy: why}
 			if res := p.do(cmd); res.Code != pb.Code_CODE_OK {
 				why := res.CodedMessage.Text(res.Message)
-				l.To, l.Why, l.CodedWhy = 0, why.String(), why
+				l.To = 0
+				l.Why, l.CodedWhy = why.String(), why
 			}
 			l.Starts = g.Desire == pb.Desire_DESIRE_STARTED || g.Type == TypeCluster
 			out = append(out, l)

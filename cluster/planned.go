@@ -39,7 +39,8 @@ func (d *Database) reportDown(c *pb.Command, n *pb.Node, k *pb.NodeDown) {
 		return
 	}
 	reason := catalog.StoppedAfterDrain.With()
-	n.Fence.Planned, n.Fence.Reason, n.Fence.CodedReason = true, reason.String(), d.coded(reason)
+	n.Fence.Planned = true
+	n.Fence.Reason, n.Fence.CodedReason = reason.String(), d.coded(reason)
 	if n.Leaving {
 		n.Fence.Reason, n.Fence.CodedReason = d.split(catalog.StoppedInOrderToLeave.With())
 	}

@@ -115,10 +115,12 @@ func TestWaitingForACoordinatorRaisesNoAlarm(t *testing.T) {
 			d.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: report}})
 		}
 	}
-	if pause(csv.ReasonNoCoordinator); alarms() != "" {
+	pause(csv.ReasonNoCoordinator)
+	if alarms() != "" {
 		t.Errorf("alarms while waiting for a coordinator = %q, want none", alarms())
 	}
-	if pause(csv.ReasonWithdrawn); alarms() != "volume-state" {
+	pause(csv.ReasonWithdrawn)
+	if alarms() != "volume-state" {
 		t.Errorf("alarms for a pause after the loss of a path = %q, want volume-state", alarms())
 	}
 }
@@ -144,7 +146,8 @@ func TestNodeResumesAfterNodedWasRestarted(t *testing.T) {
 	if !resumes(2, 6000) {
 		t.Error("the node does not resume after a restart of noded")
 	}
-	if w.drain(0); resumes(2, 6000) {
+	w.drain(0)
+	if resumes(2, 6000) {
 		t.Error("the node ends an administrator's drain")
 	}
 }

@@ -55,7 +55,9 @@ func ParseFailback(word string, p *pb.GroupPolicy) error {
 	if !is || err != nil || err2 != nil || a > 23 || b > 23 || a == b {
 		return catalog.FailbackInvalid.Err(word)
 	}
-	p.Failback, p.FailbackFrom, p.FailbackUntil = pb.Failback_FAILBACK_WINDOW, uint32(a), uint32(b)
+	p.Failback = pb.Failback_FAILBACK_WINDOW
+	p.FailbackFrom = uint32(a)
+	p.FailbackUntil = uint32(b)
 	return nil
 }
 

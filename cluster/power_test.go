@@ -48,7 +48,8 @@ func TestNodeWaitsForAnAttemptToSwitchItOff(t *testing.T) {
 	waits("it is off", false)
 	events := len(d.State().Events)
 	d.must(cut())
-	if waits("it is off, and wanted to be", false); len(d.State().Events) != events {
+	waits("it is off, and wanted to be", false)
+	if len(d.State().Events) != events {
 		t.Error("the power of a node that is off is cut")
 	}
 }

@@ -42,7 +42,11 @@ var profiles = [...]Profile{
 // lease of the normal profile, so the shorter timings are used only when no node can run such a version.
 func (p Profile) At(format uint32) Profile {
 	if p.Name == defaultSensitivity && format >= LeaseFormat {
-		p.Tick, p.Election, p.WitnessBeat, p.LeaseBeat, p.Lease = 140*ms, 1400*ms, 100*ms, 125*ms, 2300*ms
+		p.Tick = 140 * ms
+		p.Election = 1400 * ms
+		p.WitnessBeat = 100 * ms
+		p.LeaseBeat = 125 * ms
+		p.Lease = 2300 * ms
 	}
 	return p
 }

@@ -54,7 +54,10 @@ func TestRenamedMachineIsKnownEverywhere(t *testing.T) {
 		t.Error(err)
 	}
 	now := proto.CloneOf(s)
-	now.Events, now.Failovers, now.Recent, now.EndedTasks = nil, nil, nil, nil
+	now.Events = nil
+	now.Failovers = nil
+	now.Recent = nil
+	now.EndedTasks = nil
 	if text := prototext.Format(now); strings.Contains(text, `"sql"`) {
 		t.Errorf("the database still contains the old name sql after the rename:\n%s", text)
 	}

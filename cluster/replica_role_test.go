@@ -124,7 +124,8 @@ func TestSitesAgreeOnWhoRunsAMachine(t *testing.T) {
 				}
 			case do/2 == 2 && role == primary:
 				s.now += OutageAfter.Milliseconds() + 1
-				if s.alive(); s.mayStart() {
+				s.alive()
+				if s.mayStart() {
 					r.Fatalf("the VM starts after an outage before the peer was asked: %v", s.replica())
 				}
 			case do/2 == 3:
@@ -204,7 +205,8 @@ func TestLateReplicaIsReportedOnce(t *testing.T) {
 		for _, c := range replicaCommands(Input{State: b.State(), WallMS: b.now}) {
 			b.must(b.at(c))
 		}
-		if a.now = b.now; after == 0 {
+		a.now = b.now
+		if after == 0 {
 			a.send(b)
 		}
 		for _, e := range b.State().Events[seen:] {

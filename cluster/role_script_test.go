@@ -153,7 +153,8 @@ func (p *play) workRoles(id uint64, seen map[string]LocalMachine) {
 				var err error
 				switch s.Op {
 				case resources.Start:
-					if r.serves[s.Resource] = true; p.fails[name+"/"+s.Resource+"@"+p.nodeName(id)] {
+					r.serves[s.Resource] = true
+					if p.fails[name+"/"+s.Resource+"@"+p.nodeName(id)] {
 						err = errors.New("its configuration is wrong")
 					}
 					if err = cmp.Or(err, p.pathless(id, g, s.Resource)); err != nil {

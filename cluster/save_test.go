@@ -289,7 +289,8 @@ func plays(faults int, story func(pick func(n int) int)) (runs int) {
 				}
 			}
 			c := path[at]
-			if at++; c > 0 {
+			at++
+			if c > 0 {
 				left--
 			}
 			return c

@@ -230,7 +230,8 @@ func (p *play) command(word []string) *pb.Command {
 // groupCommand returns nil for a line that is not about a group or a rule for groups.
 func (p *play) groupCommand(word []string) *pb.Command {
 	p.t.Helper()
-	switch name := append(word, "")[1]; word[0] {
+	name := append(word, "")[1]
+	switch word[0] {
 	case "start":
 		return desire(name, pb.Desire_DESIRE_STARTED)
 	case "stop":
@@ -267,7 +268,8 @@ func (p *play) groupCommand(word []string) *pb.Command {
 // nodeCommand returns nil for a line that is not about a node.
 func (p *play) nodeCommand(word []string) *pb.Command {
 	p.t.Helper()
-	switch name := append(word, "")[1]; word[0] {
+	name := append(word, "")[1]
+	switch word[0] {
 	case "drain":
 		force := map[string]pb.DrainForce{"stop": pb.DrainForce_DRAIN_FORCE_STOP, "save": pb.DrainForce_DRAIN_FORCE_SAVE}[word[len(word)-1]]
 		return &pb.Command{
@@ -298,7 +300,8 @@ func (p *play) nodeCommand(word []string) *pb.Command {
 // storageCommand returns nil for a line that is not about a volume or a disk.
 func (p *play) storageCommand(word []string) *pb.Command {
 	p.t.Helper()
-	switch name := append(word, "")[1]; word[0] {
+	name := append(word, "")[1]
+	switch word[0] {
 	case "add-volume": // add-volume s1: on a disk of its own, coordinated by s1
 		disk := "disk of " + name
 		p.must(&pb.Command{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: &pb.Disk{Id: disk, Size: 1 << 40}}}})
@@ -320,7 +323,8 @@ func (p *play) storageCommand(word []string) *pb.Command {
 // clusterCommand returns nil for a line that is not about the whole cluster.
 func (p *play) clusterCommand(word []string) *pb.Command {
 	p.t.Helper()
-	switch name := append(word, "")[1]; word[0] {
+	name := append(word, "")[1]
+	switch word[0] {
 	case "disarm":
 		d, err := time.ParseDuration(name)
 		if err != nil {
@@ -506,7 +510,9 @@ func (p *play) policy(word []string) *pb.Command {
 			case value == "at-once":
 				set.Policy.Failback = pb.Failback_FAILBACK_AT_ONCE
 			case window:
-				set.Policy.Failback, set.Policy.FailbackFrom, set.Policy.FailbackUntil = pb.Failback_FAILBACK_WINDOW, number(from), number(until)
+				set.Policy.Failback = pb.Failback_FAILBACK_WINDOW
+				set.Policy.FailbackFrom = number(from)
+				set.Policy.FailbackUntil = number(until)
 			}
 		}
 	}
@@ -522,7 +528,9 @@ func (p *play) watch(text string) *pb.Watch {
 	w := &pb.Watch{Act: map[string]pb.WatchAct{"reset": pb.WatchAct_WATCH_ACT_RESET, "move": pb.WatchAct_WATCH_ACT_MOVE}[part[1]]}
 	for _, what := range strings.Split(part[0], ",") {
 		service, is := strings.CutPrefix(what, "service:")
-		w.Agent, w.Disk, w.Qemu = w.Agent || what == "agent", w.Disk || what == "disk", w.Qemu || what == "qemu"
+		w.Agent = w.Agent || what == "agent"
+		w.Disk = w.Disk || what == "disk"
+		w.Qemu = w.Qemu || what == "qemu"
 		if is {
 			w.Service = service
 		}
@@ -858,7 +866,9 @@ func (p *play) moveMachine(a MoveMachine) {
 	}).Code == pb.Code_CODE_OK {
 		p.running[a.Group] = a.To
 		if g := p.guests[a.Group]; g != nil { // the next owner restarts the health checks
-			g.Silent, g.ServiceDown, g.DiskSilent = min(g.Silent, time.Second), min(g.ServiceDown, time.Second), 0
+			g.Silent = min(g.Silent, time.Second)
+			g.ServiceDown = min(g.ServiceDown, time.Second)
+			g.DiskSilent = 0
 		}
 	}
 }
@@ -901,7 +911,8 @@ func (p *play) show() {
 	for _, name := range sortedKeys(s.Groups) {
 		g := s.Groups[name]
 		used := ""
-		if times, period, _ := FailoverLimit(s, g); len(g.Failovers) > 0 {
+		times, period, _ := FailoverLimit(s, g)
+		if len(g.Failovers) > 0 {
 			used = fmt.Sprintf(", %d of %d failovers in %v", Failovers(s, g, p.now.UnixMilli()), times, period)
 		}
 		state := GroupStateOf(g.Status.GetState())

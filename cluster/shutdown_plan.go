@@ -78,7 +78,8 @@ func measuredSaveRate(s *pb.State) uint64 {
 	var memoryMiB uint64
 	for _, g := range s.Groups {
 		if g.HeldByShutdown && g.Type == TypeVM {
-			if memoryMiB += g.MemoryMib; g.Saved == nil {
+			memoryMiB += g.MemoryMib
+			if g.Saved == nil {
 				return 0
 			}
 		}

@@ -78,7 +78,8 @@ func (m *shutdownMemory) holdWaves(in Input, x *pb.Shutdown, waves []wave) (out 
 			}
 			save := savesInShutdown(g, x.Stop) && !g.HeldByShutdown // the first attempt has failed if the VM is held and still runs
 			if save && d.refuseSave(g) != nil {
-				if save = false; lasted < savePatience {
+				save = false
+				if lasted < savePatience {
 					continue
 				}
 			}

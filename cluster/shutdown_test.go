@@ -99,7 +99,8 @@ func TestShutdownGoesDownAndReturnsByPriority(t *testing.T) {
 		t.Fatalf("a node that has not restarted reports %v", acts)
 	}
 	o.s.Nodes[1].Drain = &pb.Drain{Shutdown: true, DoneMs: 1}
-	if o.restarts(1); draining(o.s.Nodes[1]) {
+	o.restarts(1)
+	if draining(o.s.Nodes[1]) {
 		t.Fatal("a node is still drained for its shutdown after its restart")
 	}
 	o.step(time.Hour, "") // s2 may still be on its battery
@@ -137,7 +138,9 @@ func TestShutdownEndsWithoutANodeThatStaysOff(t *testing.T) {
 func TestShutdownDoesNotDelayTheRemovalOfADeadNode(t *testing.T) {
 	o := newOutage(t)
 	o.saveAll()
-	o.s.Nodes[2].State, o.s.Nodes[2].Fence, o.s.Nodes[2].Leaving = pb.NodeState_NODE_STATE_DOWN, &pb.Fence{DoneMs: 1}, true
+	o.s.Nodes[2].State = pb.NodeState_NODE_STATE_DOWN
+	o.s.Nodes[2].Fence = &pb.Fence{DoneMs: 1}
+	o.s.Nodes[2].Leaving = true
 	for _, cmd := range o.leader.reassignGroups(Input{State: o.s, Holdings: HoldingsOf(o.s)}) {
 		o.must(cmd)
 	}

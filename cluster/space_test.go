@@ -81,7 +81,9 @@ func TestFullVolumeReportsAtOnce(t *testing.T) {
 	l := at(d, 2, "sql")
 	reports := func(free int64) bool {
 		v := l.Volumes["Volume1"]
-		v.Size, v.Free, v.Used = size, free, d.State().Volumes["Volume1"].Used
+		v.Size = size
+		v.Free = free
+		v.Used = d.State().Volumes["Volume1"].Used
 		l.Volumes["Volume1"] = v
 		for _, a := range Act(d.State(), l) {
 			if r, ok := a.(Report); ok && r.Command.GetVolumeReport().GetFree() == free && r.Command.GetVolumeReport().Free != nil {

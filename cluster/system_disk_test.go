@@ -8,7 +8,9 @@ import (
 
 func TestDiskFaultThatNodedReportsIsCommitted(t *testing.T) {
 	d := newDB(t)
-	c, leases, now := NewController(normal), NewLeases(normal), t0.Add(time.Minute)
+	c := NewController(normal)
+	leases := NewLeases(normal)
+	now := t0.Add(time.Minute)
 	alarms := d.alarms()
 	report := func(fault string) { // clusterd of the node is silent
 		leases.Renew(now, Leadership{Leads: true, Term: 7, LastQuorum: now}, d.State(), 2, 1)
@@ -25,7 +27,8 @@ func TestDiskFaultThatNodedReportsIsCommitted(t *testing.T) {
 	if why := Candidates(d.State())[1].Unfit; !strings.Contains(why, "read-only") {
 		t.Errorf("Unfit of the node with the disk fault = %q, want it to contain \"read-only\"", why)
 	}
-	if report(""); d.State().Nodes[2].DiskFault != "" || Candidates(d.State())[1].Unfit != "" {
+	report("")
+	if d.State().Nodes[2].DiskFault != "" || Candidates(d.State())[1].Unfit != "" {
 		t.Errorf("node after its disk recovered = %v, want no fault and fit for VMs", d.State().Nodes[2])
 	}
 }

@@ -88,7 +88,8 @@ func (d *Database) followTasksOf(c *pb.Command, name string) {
 				}
 			}
 		}
-		if a.task.Node = g.Owner; a.idle || a.yields {
+		a.task.Node = g.Owner
+		if a.idle || a.yields {
 			a.task.Done, a.task.Total = 0, 0
 		}
 		open = append(open, a.task)
@@ -161,7 +162,8 @@ func (d *Database) backupOutcome(t *pb.Task) pb.TaskOutcome {
 		if j.Id != t.Ref {
 			continue
 		}
-		if t.Reason, t.CodedReason = j.Reason, j.CodedReason; j.Outcome == pb.BackupOutcome_BACKUP_OUTCOME_DONE {
+		t.Reason, t.CodedReason = j.Reason, j.CodedReason
+		if j.Outcome == pb.BackupOutcome_BACKUP_OUTCOME_DONE {
 			return taskDone
 		} else if j.Outcome != pb.BackupOutcome_BACKUP_OUTCOME_CANCELLED {
 			return taskFailed
@@ -186,7 +188,9 @@ func (d *Database) replicationOutcome(t *pb.Task) pb.TaskOutcome {
 
 // recordEnd adds a task to those that have ended.
 func (d *Database) recordEnd(c *pb.Command, t *pb.Task, outcome pb.TaskOutcome) {
-	t.Outcome, t.EndedMs, t.Waiting = outcome, c.AtMs, false
+	t.Outcome = outcome
+	t.EndedMs = c.AtMs
+	t.Waiting = false
 	if outcome == taskDone {
 		t.Done, t.CancelledBy = t.Total, ""
 	}

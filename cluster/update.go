@@ -156,7 +156,9 @@ func (d *Database) updateEnd(c *pb.Command, k *pb.UpdateEnd) *pb.Result {
 	if u == nil || u.State != pb.UpdateState_UPDATE_STATE_GOES_ON && u.State != pb.UpdateState_UPDATE_STATE_STOPPED {
 		return refuse(pb.Code_CODE_REFUSED, catalog.NoUpdate.With())
 	}
-	u.State, u.Why, u.CodedWhy, u.EndedMs = pb.UpdateState_UPDATE_STATE_CANCELLED, k.Why, k.CodedWhy, max(c.AtMs, 1)
+	u.State = pb.UpdateState_UPDATE_STATE_CANCELLED
+	u.Why, u.CodedWhy = k.Why, k.CodedWhy
+	u.EndedMs = max(c.AtMs, 1)
 	left := message.Text{}
 	if n := d.s.Nodes[at.Node]; draining(n) && !at.Kept {
 		left = catalog.StaysDrained.With(n.Name)
@@ -170,7 +172,9 @@ func (d *Database) updateEnd(c *pb.Command, k *pb.UpdateEnd) *pb.Result {
 
 func (d *Database) updateStops(c *pb.Command, why message.Text) {
 	u := d.s.Cluster.Update
-	u.State, u.Why, u.CodedWhy, u.EndedMs = pb.UpdateState_UPDATE_STATE_STOPPED, why.String(), d.coded(why), max(c.AtMs, 1)
+	u.State = pb.UpdateState_UPDATE_STATE_STOPPED
+	u.Why, u.CodedWhy = why.String(), d.coded(why)
+	u.EndedMs = max(c.AtMs, 1)
 	d.event(c, d.nodeName(updateAt(u).Node), catalog.UpdateStopped.With(u.Id, d.nodeName(updateAt(u).Node), why))
 }
 
@@ -180,7 +184,9 @@ func (d *Database) updateResume(c *pb.Command, k *pb.UpdateResume) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, catalog.NoStoppedUpdate.With())
 	}
 	at := updateAt(u)
-	u.State, u.Why, u.CodedWhy, u.EndedMs = pb.UpdateState_UPDATE_STATE_GOES_ON, "", nil, 0
+	u.State = pb.UpdateState_UPDATE_STATE_GOES_ON
+	u.Why, u.CodedWhy = "", nil
+	u.EndedMs = 0
 	how := catalog.AgainAtNode.With(d.nodeName(at.Node))
 	switch n := d.s.Nodes[at.Node]; {
 	case k.Skip:
@@ -207,7 +213,11 @@ func (d *Database) updateBegun(c *pb.Command, k *pb.UpdateBegun) *pb.Result {
 	case !drained(d.s.Nodes[k.Node]):
 		return refuse(pb.Code_CODE_REFUSED, catalog.UpdateNodeNotDrained.With(d.nodeName(k.Node)))
 	}
-	at.Begun, at.Runs, at.BootId, at.Exit, at.Output = true, k.Run, k.BootId, 0, ""
+	at.Begun = true
+	at.Runs = k.Run
+	at.BootId = k.BootId
+	at.Exit = 0
+	at.Output = ""
 	d.event(c, d.nodeName(k.Node), catalog.UpdateCommand.With(k.Id, d.nodeName(k.Node)))
 	return ok()
 }
@@ -217,7 +227,9 @@ func (d *Database) updateRan(c *pb.Command, k *pb.UpdateRan) *pb.Result {
 	if at == nil || d.s.Cluster.Update.Id != k.Id || !at.Begun || at.Runs != k.Run {
 		return refuse(pb.Code_CODE_STALE, catalog.UpdateResultUnexpected.With(k.Node))
 	}
-	at.Begun, at.Exit, at.Output = false, k.Exit, k.Output[max(0, len(k.Output)-MaxUpdateOutput):]
+	at.Begun = false
+	at.Exit = k.Exit
+	at.Output = k.Output[max(0, len(k.Output)-MaxUpdateOutput):]
 	switch {
 	case k.Fault != "":
 		d.updateStops(c, k.CodedFault.Text(k.Fault))

@@ -138,7 +138,10 @@ func (d *Database) volumeMaintenance(c *pb.Command, k *pb.VolumeMaintenance) *pb
 			continue
 		}
 		d.cancelSave(c, g, catalog.WillBeStopped.With())
-		g.Desire, g.HardStop, g.Restarts, g.NotBeforeMs = pb.Desire_DESIRE_STOPPED, false, 0, 0
+		g.Desire = pb.Desire_DESIRE_STOPPED
+		g.HardStop = false
+		g.Restarts = 0
+		g.NotBeforeMs = 0
 	}
 	held := "stopped"
 	if k.Save {

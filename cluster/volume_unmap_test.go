@@ -33,7 +33,8 @@ func TestCoordinatorFollowsTheUnmapSettings(t *testing.T) {
 	for _, fault := range []string{"", "no response", "no path"} {
 		have.Fault, have.SweptPercent = fault, 41
 		d.must(actions(have)[0].(Report).Command)
-		if have.SweptPercent = 49; len(actions(have)) > 0 {
+		have.SweptPercent = 49
+		if len(actions(have)) > 0 {
 			t.Errorf("actions after a little progress = %v, want none", actions(have))
 		}
 	}

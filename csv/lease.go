@@ -179,7 +179,9 @@ func (t *Leases) Replace(holder NodeID, claims []Claim) (ask []Recall) {
 		if l := t.byIno[c.Ino][holder]; l != nil {
 			l.grant = 0 // the holder has received all grants that it claims
 			if before, ok := owed[c.Ino]; ok && l.mode > before.keep {
-				l.asked, l.keep, l.ask = true, before.keep, before.ask
+				l.asked = true
+				l.keep = before.keep
+				l.ask = before.ask
 				ask = append(ask, Recall{Holder: holder, Ino: c.Ino, Keep: l.keep})
 			}
 		}

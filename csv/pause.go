@@ -25,7 +25,9 @@ func (p *Pauses) Add(d time.Duration) {
 		i++
 	}
 	p.Counts[i]++
-	p.Last, p.Longest, p.Time = d, max(p.Longest, d), p.Time+d
+	p.Last = d
+	p.Longest = max(p.Longest, d)
+	p.Time = p.Time + d
 }
 
 // Total is how many pauses there were.

@@ -33,7 +33,8 @@ func TestReconnectReplacesLeases(t *testing.T) {
 		t.Errorf("Blockers after the reconnect = %v, %v; want false and no second recall", ask, ok)
 	}
 	l.Settle(1, 7, Shared, 0) // the holder has seen all grants that it claims
-	if l.Exclude(7); l.Owing()[1] == 0 || l.Replace(1, []Claim{{Ino: 7, Mode: None}}) != nil || len(l.Owing()) != 0 {
+	l.Exclude(7)
+	if l.Owing()[1] == 0 || l.Replace(1, []Claim{{Ino: 7, Mode: None}}) != nil || len(l.Owing()) != 0 {
 		t.Errorf("Owing() = %v, want a recall after Exclude, and none after the holder claims no lease", l.Owing())
 	}
 	l.Grant(1, 7, Shared)
@@ -56,7 +57,9 @@ func TestReconnectReplacesLeases(t *testing.T) {
 // a node.
 func TestLocksGoWithTheirOwners(t *testing.T) {
 	l := NewLocks()
-	a, b, c := Owner{1, 1}, Owner{1, 2}, Owner{2, 1}
+	a := Owner{1, 1}
+	b := Owner{1, 2}
+	c := Owner{2, 1}
 	for _, o := range []Owner{a, b, c} {
 		l.Set(Lock{Ino: 5, Owner: o, Type: ReadLock, End: 9})
 	}

@@ -153,7 +153,9 @@ func TestFenceFailures(t *testing.T) {
 				for step := 1; step <= 6; step++ {
 					t.Run(fmt.Sprintf("%v/after=%v/good=%v/%d", fault, after, forGood, step), func(t *testing.T) {
 						m := fencePair(t)
-						n, resetAt, readAt := 0, 0, 0
+						n := 0
+						resetAt := 0
+						readAt := 0
 						f := NewFaulty(m.Nexus("a"), func(op Op) error {
 							if !op.Done {
 								n++

@@ -192,7 +192,8 @@ func TestGuardStaleSession(t *testing.T) {
 	})
 	permits := 0
 	g, err := NewGuard(f, GuardOptions{Type: 5, Permit: func() error {
-		if permits++; once {
+		permits++
+		if once {
 			return errors.New("lease is over")
 		}
 		return nil

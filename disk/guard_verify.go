@@ -29,7 +29,10 @@ func (g *Guard) Admit(ctx context.Context, key Key) error {
 	}
 	g.mu.Lock()
 	old := g.key
-	g.key, g.open, g.generation, g.fenced = key, false, 0, fmt.Errorf("%w: this node was not admitted yet", ErrFenced)
+	g.key = key
+	g.open = false
+	g.generation = 0
+	g.fenced = fmt.Errorf("%w: this node was not admitted yet", ErrFenced)
 	g.withdrawn, g.returning = false, false
 	g.mu.Unlock()
 	if err := g.admitWithRetry(ctx, key, old); err != nil {
@@ -226,7 +229,9 @@ func (g *Guard) confirm(ctx context.Context, session uint64, key Key) error {
 	if g.withdrawn && !g.returning {
 		return g.withdrewLocked()
 	}
-	g.open, g.session, g.generation = true, session, r.Generation
+	g.open = true
+	g.session = session
+	g.generation = r.Generation
 	g.withdrawn, g.returning = false, false
 	return nil
 }

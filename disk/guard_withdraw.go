@@ -12,7 +12,9 @@ import (
 func (g *Guard) Withdraw() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.withdrawn, g.returning, g.open = true, false, false
+	g.withdrawn = true
+	g.returning = false
+	g.open = false
 }
 
 // Withdrawn reports whether the gate was closed by Withdraw.
@@ -37,7 +39,9 @@ func (g *Guard) Return(ctx context.Context) error {
 		return ctx.Err()
 	}
 	g.mu.Lock()
-	key, withdrawn, fenced := g.key, g.withdrawn, g.fenced
+	key := g.key
+	withdrawn := g.withdrawn
+	fenced := g.fenced
 	g.returning = withdrawn && fenced == nil
 	g.mu.Unlock()
 	if fenced != nil || !withdrawn {

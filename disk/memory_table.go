@@ -100,7 +100,9 @@ func (t *table) apply(n *nexus, r ReserveOut) error {
 				reg.n.queueAttention(0x2a, 0x03)
 			}
 		}
-		t.regs, t.holder, t.kind = nil, nil, 0
+		t.regs = nil
+		t.holder = nil
+		t.kind = 0
 		return nil
 	case Preempt, PreemptAbort:
 		return t.preempt(n, r)

@@ -38,7 +38,9 @@ func wantConflict(t *testing.T, err error) {
 func TestMemoryAllRegistrants(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)
-	a, b, c := m.Nexus("a"), m.Nexus("b"), m.Nexus("c")
+	a := m.Nexus("a")
+	b := m.Nexus("b")
+	c := m.Nexus("c")
 	must(t, a.Reserve(ctx, ReserveOut{Action: Register, ServiceKey: 0xa}))
 	must(t, b.Reserve(ctx, ReserveOut{Action: Register, ServiceKey: 0xb}))
 	must(t, a.Reserve(ctx, ReserveOut{Action: ReserveAction, Key: 0xa, Type: Type(7)}))

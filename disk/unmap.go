@@ -54,7 +54,9 @@ func (l UnmapLimits) Commands(ranges []Range) [][]Range {
 			}
 			n, last := min(r.Length, left), &commands[len(commands)-1]
 			*last = append(*last, Range{Offset: r.Offset, Length: n})
-			r.Offset, r.Length, left = r.Offset+n, r.Length-n, left-n
+			r.Offset = r.Offset + n
+			r.Length = r.Length - n
+			left = left - n
 		}
 	}
 	return commands

@@ -21,7 +21,9 @@ func TestAutoUsesCommonFeatures(t *testing.T) {
 		"Broadwell-noTSX-IBRS:avx2", "Skylake-Client-noTSX-IBRS:avx2", "Skylake-Server-noTSX-IBRS:avx2", "Cascadelake-Server-noTSX:avx2",
 		"Icelake-Server-noTSX:avx2"), "pcid spec-ctrl ssbd")
 	never := sandy // without microcode updates
-	never.Node, never.Guards, never.Models = "s3", []string{"pcid"}, map[string][]string{}
+	never.Node = "s3"
+	never.Guards = []string{"pcid"}
+	never.Models = map[string][]string{}
 	for m, lacks := range sandy.Models {
 		if strings.HasSuffix(m, "-IBRS") {
 			lacks = append(slices.Clone(lacks), "spec-ctrl")

@@ -202,9 +202,16 @@ func TestCheckUsesStartedCPUModel(t *testing.T) {
 			}, "s2 lacks avx",
 		},
 		{"host, of another model", "host", func(_, to *NodeFacts) { to.CPUModelNumber = 2 }, "model 2; set a CPU model that both support"},
-		{"emulated on both", "Haswell-noTSX", func(from, to *NodeFacts) { from.KVM, to.KVM, to.CPUVendor = false, false, "Intel" }, ""},
+		{"emulated on both", "Haswell-noTSX", func(from, to *NodeFacts) {
+			from.KVM = false
+			to.KVM = false
+			to.CPUVendor = "Intel"
+		}, ""},
 		{"emulated, by a QEMU that can less", "max", func(from, to *NodeFacts) {
-			from.KVM, to.KVM, from.CPU, to.CPU = false, false, says(true, "", "aes avx"), says(true, "", "aes")
+			from.KVM = false
+			to.KVM = false
+			from.CPU = says(true, "", "aes avx")
+			to.CPU = says(true, "", "aes")
 		}, "s2 lacks avx"},
 	} {
 		from := NodeFacts{

@@ -50,7 +50,9 @@ func (m *meter) add(now time.Time, s Sample) {
 		}
 		m.rate = int64(rate)
 	}
-	m.last, m.at, m.dirty = s, now, s.Dirty
+	m.last = s
+	m.at = now
+	m.dirty = s.Dirty
 }
 
 // fits reports whether the rest can be sent within a pause.

@@ -76,12 +76,16 @@ func (w *world) step(what int) {
 	case what < 94:
 		if w.tgtRun != RunOther {
 			w.note("target killed")
-			w.murdered, w.tgtDead, w.tgtRun = true, true, RunOther
+			w.murdered = true
+			w.tgtDead = true
+			w.tgtRun = RunOther
 			w.breakRelay()
 		}
 	case what < 95:
 		w.note("source killed")
-		w.murdered, w.srcDead, w.srcRun = true, true, RunOther
+		w.murdered = true
+		w.srcDead = true
+		w.srcRun = RunOther
 		w.breakRelay()
 	case what < 97:
 		w.tgtHung = !w.tgtHung
@@ -90,7 +94,9 @@ func (w *world) step(what int) {
 		w.tick(10 * time.Second)
 	case what < 99:
 		w.note("usurped")
-		w.usurped, w.inFlight, w.owner = true, false, OwnerElse
+		w.usurped = true
+		w.inFlight = false
+		w.owner = OwnerElse
 	}
 }
 

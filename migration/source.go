@@ -109,7 +109,9 @@ func (s *Source) Step(now time.Time, in SourceInput) []SourceEffect {
 }
 
 func (s *Source) enter(now time.Time, st stage, p Phase) {
-	s.stage, s.phase, s.since = st, p, now
+	s.stage = st
+	s.phase = p
+	s.since = now
 }
 
 // abortReason returns why an input aborts the migration before the switch, or "".

@@ -75,7 +75,10 @@ func (a *Arbiter) SetTiming(t Timing) { a.timing = t }
 // Saw processes a read of the block; began is when the read began.
 func (a *Arbiter) Saw(began time.Time, b Beat) {
 	if !a.known || b != a.beat || began.Sub(a.last) > a.timing.MaxGap {
-		a.beat, a.since, a.known, a.first = b, began, true, true
+		a.beat = b
+		a.since = began
+		a.known = true
+		a.first = true
 	} else {
 		a.first = false
 	}

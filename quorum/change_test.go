@@ -64,7 +64,8 @@ func TestChangesReachDesiredConfiguration(t *testing.T) {
 				return false
 			}
 			joint, after := apply(v.Now, step)
-			if v.Now = joint; len(joint.Outgoing) > 0 && Next(v) != nil {
+			v.Now = joint
+			if len(joint.Outgoing) > 0 && Next(v) != nil {
 				return false // a second step before the first is done
 			}
 			v.Now = after

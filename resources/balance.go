@@ -221,7 +221,9 @@ func (b *Balancer) best(from int, may func(string, uint64) bool) (m Move, guest,
 			if before-there < b.by.Gap || relief <= cost || relief-cost <= most || !may(b.guests[g].Name, t.ID) {
 				continue
 			}
-			most, guest, to = relief-cost, g, i
+			most = relief - cost
+			guest = g
+			to = i
 			m = Move{Guest: b.guests[g].Name, From: h.ID, To: t.ID, Before: before, Left: left, There: there}
 		}
 	}

@@ -96,7 +96,9 @@ func Place(n Need, candidates []Candidate) Placement {
 	slices.SortFunc(fit, compare)
 	best := fit[0]
 	whyText := catalog.NoOtherNode.With()
-	p.Node, p.Name, p.Why, p.CodedWhy = best.ID, best.Name, whyText.String(), whyText
+	p.Node = best.ID
+	p.Name = best.Name
+	p.Why, p.CodedWhy = whyText.String(), whyText
 	for i, c := range fit[1:] {
 		why, not := explainPreference(best, c)
 		if i == 0 {
@@ -267,7 +269,8 @@ func (p Placement) Chosen(former string) string {
 func (p Placement) CodedChosen(former string) message.Text {
 	why := p.CodedWhy.Or(p.Why)
 	text := catalog.NodeChosen.With(p.Name, why)
-	switch m := why.Message(); {
+	m := why.Message()
+	switch {
 	case catalog.NoOtherNode.Is(why) || p.Why == noOther:
 		text = catalog.OnlyNode.With(p.Name)
 	case catalog.Though.Is(why) && catalog.Contains(why, catalog.NoOtherNode):

@@ -38,8 +38,12 @@ func TestPlaceByPolicy(t *testing.T) {
 	node := func(id uint64, name string, free uint64) Candidate {
 		return Candidate{ID: id, Name: name, Up: true, MemoryMiB: free}
 	}
-	big, failed, apart, second, first, with := node(1, "big", 9000), node(2, "failed", 100), node(3, "apart", 100), node(4, "second", 100),
-		node(5, "first", 100), node(6, "with", 100)
+	big := node(1, "big", 9000)
+	failed := node(2, "failed", 100)
+	apart := node(3, "apart", 100)
+	second := node(4, "second", 100)
+	first := node(5, "first", 100)
+	with := node(6, "with", 100)
 	failed.Failed, failed.Rank = true, 1
 	apart.Apart, apart.Rank = []string{"a", "b"}, 1
 	second.Rank, first.Rank = 2, 1

@@ -169,7 +169,9 @@ func (r *Role) CodedRecall(name string, failures []time.Time, fault message.Text
 // Want sets whether the group should run. A failed or stopped group is retried.
 func (r *Role) Want(up bool) {
 	retry := r.wants && (!r.up || !r.fault.IsZero())
-	r.wants, r.up, r.fault = true, up, message.Text{}
+	r.wants = true
+	r.up = up
+	r.fault = message.Text{}
 	if !up {
 		return
 	}
@@ -334,7 +336,10 @@ func (r *Role) Done(s Step, runs bool, err error, now time.Time) {
 		}
 	case Stop:
 		if err != nil {
-			p.phase, p.force, p.unstopped, p.notBefore = Failed, true, message.OfError(err), now
+			p.phase = Failed
+			p.force = true
+			p.unstopped = message.OfError(err)
+			p.notBefore = now
 			p.detail = catalog.ResourceStopFailed.With(p.unstopped)
 			return
 		}
@@ -349,12 +354,16 @@ func (r *Role) Done(s Step, runs bool, err error, now time.Time) {
 }
 
 func (r *Role) online(p *resourceState, now time.Time) {
-	p.phase, p.detail, p.unstopped = Online, message.Text{}, message.Text{}
+	p.phase = Online
+	p.detail = message.Text{}
+	p.unstopped = message.Text{}
 	p.looks, p.is = now.Add(p.LooksAlive), now.Add(p.IsAlive)
 }
 
 func (r *Role) offline(p *resourceState, detail message.Text) {
-	p.phase, p.force, p.detail = Offline, false, detail
+	p.phase = Offline
+	p.force = false
+	p.detail = detail
 	p.notBefore = time.Time{}
 	if len(p.failures) > 0 {
 		p.notBefore = p.failures[len(p.failures)-1].Add(p.Delay)
@@ -363,7 +372,9 @@ func (r *Role) offline(p *resourceState, detail message.Text) {
 
 // fail records a failure of a resource, and fails the group if the resource may not restart.
 func (r *Role) fail(p *resourceState, why message.Text, now time.Time) {
-	p.phase, p.fault, p.detail = Failed, why, why
+	p.phase = Failed
+	p.fault = why
+	p.detail = why
 	p.failures = append(p.failures, now)
 	if (r.elsewhere || p.exhausted(now)) && !p.Stays && r.shouldRun() {
 		r.fault = catalog.WithCause.With(p.Name, why)
@@ -398,12 +409,14 @@ func (r *Role) Statuses(now time.Time) []Status {
 		}
 		switch {
 		case p.op == Start:
-			s.Phase, s.Detail, s.CodedDetail = Starting, "", message.Text{}
+			s.Phase = Starting
+			s.Detail, s.CodedDetail = "", message.Text{}
 		case p.op == Stop, p.op == Force, p.phase == Failed:
 			s.Phase = Stopping
 		case p.phase == Offline && len(p.failures) > p.Restarts && r.wants && r.up:
 			detailText := catalog.ResourceFailedRepeatedly.With(CodedOften(len(p.failures)), p.fault)
-			s.Phase, s.Detail, s.CodedDetail = Failed, detailText.String(), detailText
+			s.Phase = Failed
+			s.Detail, s.CodedDetail = detailText.String(), detailText
 		case p.phase == Offline && r.shouldRun() && !r.dependenciesMet(p, ""):
 			detailText := catalog.ResourceWaits.With(message.Join(r.waitsFor(p), ", "))
 			s.Detail, s.CodedDetail = detailText.String(), detailText

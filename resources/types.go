@@ -377,7 +377,10 @@ func checkFormat(value string) error {
 }
 
 func checkDisk(settings map[string]string) error {
-	volume, size, lun, format := settings["volume"] != "", settings["size"] != "", settings["lun"] != "", settings["format"] != ""
+	volume := settings["volume"] != ""
+	size := settings["size"] != ""
+	lun := settings["lun"] != ""
+	format := settings["format"] != ""
 	switch {
 	case volume == lun:
 		return catalog.ResourceVolumeOrLUN.Err()

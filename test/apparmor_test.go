@@ -12,7 +12,9 @@ import (
 // TestPackageExtendsTheAppArmorProfileOfSwtpm runs the package's script with fakes of AppArmor's programs.
 func TestPackageExtendsTheAppArmorProfileOfSwtpm(t *testing.T) {
 	dir := t.TempDir()
-	profile, local, loaded := filepath.Join(dir, "usr.bin.swtpm"), filepath.Join(dir, "local/usr.bin.swtpm"), filepath.Join(dir, "loaded")
+	profile := filepath.Join(dir, "usr.bin.swtpm")
+	local := filepath.Join(dir, "local/usr.bin.swtpm")
+	loaded := filepath.Join(dir, "loaded")
 	write := func(path, text string) {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o755)); err != nil {
 			t.Fatal(err)

@@ -135,7 +135,8 @@ func TestDocumentsNameEventsThatExist(t *testing.T) {
 		}
 		for _, text := range named {
 			for _, m := range word.FindAllStringSubmatch(text, -1) {
-				if found++; !inCode[m[1]] {
+				found++
+				if !inCode[m[1]] {
 					t.Errorf("%s names the event %s, and there is no such kind", page, m[1])
 				}
 			}

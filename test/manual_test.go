@@ -101,12 +101,14 @@ func TestDocumentsNameProgramsAsTheyAre(t *testing.T) {
 		for _, m := range codeOfPage.FindAllStringSubmatch(string(b), -1) {
 			code := m[1] + m[2] + m[3]
 			for _, m := range made.FindAllStringSubmatch(code, -1) {
-				if found++; !slices.Contains(targets, m[1]) {
+				found++
+				if !slices.Contains(targets, m[1]) {
 					t.Errorf("%s names make %s, and there is no such target", page, m[1])
 				}
 			}
 			if m := loneFlag.FindStringSubmatch(code); m != nil {
-				if found++; !programs["clusterctl"].flags[m[1]] {
+				found++
+				if !programs["clusterctl"].flags[m[1]] {
 					t.Errorf("%s names --%s, and no command of clusterctl has such a flag", page, m[1])
 				}
 			}
@@ -118,7 +120,8 @@ func TestDocumentsNameProgramsAsTheyAre(t *testing.T) {
 			}
 			// Within a line clusterctl is mostly left out.
 			if is, unknown := programs["clusterctl"].has(strings.Fields(m[3])); is {
-				if found++; unknown != "" {
+				found++
+				if unknown != "" {
 					t.Errorf("%s names %s, and clusterctl has no such command", page, unknown)
 				}
 			}

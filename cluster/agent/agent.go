@@ -318,7 +318,10 @@ func (a *Agent) pollNoded(ctx context.Context, l *cluster.Local) {
 		return
 	}
 	st := res.Msg
-	l.Keeper, l.KeeperState, l.KeeperEpoch, l.Lease = true, st.State, st.NodeEpoch, st.Lease.GetValid()
+	l.Keeper = true
+	l.KeeperState = st.State
+	l.KeeperEpoch = st.NodeEpoch
+	l.Lease = st.Lease.GetValid()
 	if st.UptimeMs > 0 {
 		l.KeeperStartedMS = l.WallMS - st.UptimeMs
 	}
@@ -518,7 +521,9 @@ func (a *Agent) pollMachine(ctx context.Context, mc Machine) cluster.LocalMachin
 		}
 	}
 	if err != nil {
-		lm.Hung, lm.Running, lm.Ending = true, true, a.World.Machines.Ending(mc.Name()) // no action is taken on a VM that does not respond
+		lm.Hung = true
+		lm.Running = true
+		lm.Ending = a.World.Machines.Ending(mc.Name()) // no action is taken on a VM that does not respond
 		return lm
 	}
 	lm.Running = st.Running

@@ -65,7 +65,9 @@ func addressed(hosts ...string) *pb.Node {
 
 func TestMigrationUsesASharedNetwork(t *testing.T) {
 	s1, s2 := addressed("192.168.0.11", "192.168.100.11", "192.168.101.11"), addressed("192.168.0.12", "192.168.100.12", "192.168.101.12")
-	s1.Id, s2.Id, s2.Name = 1, 2, "s2"
+	s1.Id = 1
+	s2.Id = 2
+	s2.Name = "s2"
 	db := cluster.Found(&pb.Cluster{Id: "c", Name: "c", Address: "192.168.100.200"}, s1)
 	db.Apply(&pb.Command{Id: 1, Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: s2}}}, 1)
 	db.Apply(&pb.Command{Id: 2, Kind: &pb.Command_PortalAdd{PortalAdd: &pb.PortalAdd{Portal: "192.168.0.1:3260"}}}, 1)

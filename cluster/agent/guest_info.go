@@ -29,7 +29,9 @@ func (a *Agent) refreshGuestInfo(name string, epoch uint64, mc Machine, au *audi
 		free = g.GetStatus().GetState() == pb.GroupState_GROUP_STATE_ONLINE && !cluster.CaptureOpen(g) && g.Checkpoints.GetRequest() == nil
 	})
 	if au.guestPID != mc.PID() {
-		au.guestPID, au.guestSeen, au.guestAsked = mc.PID(), a.now(), time.Time{}
+		au.guestPID = mc.PID()
+		au.guestSeen = a.now()
+		au.guestAsked = time.Time{}
 	}
 	interval := guestInfoEvery
 	if len(known.GetAddresses()) == 0 && a.since(au.guestSeen) < guestBootTime {

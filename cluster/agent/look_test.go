@@ -83,7 +83,8 @@ func TestVMAdoptedDuringScanIsKept(t *testing.T) {
 	}
 	release := locked(t, filepath.Join(filepath.Dir(mc.VNCPath()), "lock"))
 	found, busy, err := a.findMachines()
-	if a.updateHandles(found, busy); err != nil || len(found) != 0 || a.Machine("web") != mc {
+	a.updateHandles(found, busy)
+	if err != nil || len(found) != 0 || a.Machine("web") != mc {
 		t.Errorf("findMachines while the VM is locked = found %v, busy %v, %v; want none found and the handle kept", found, busy, err)
 	}
 	release()

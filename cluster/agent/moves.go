@@ -387,8 +387,10 @@ func (v *moves) failedUpdate(up *apipb.MigrationUpdate, act cluster.MoveMachine,
 			out.From, out.To = cluster.NodeName(s, act.From), cluster.NodeName(s, act.To)
 		}
 	})
-	out.Done, out.Result, out.Reason, out.CodedReason, out.Phase = true, "failed", reason.String(), messagepb.Of(reason),
-		migration.PhaseOver.String()
+	out.Done = true
+	out.Result = "failed"
+	out.Reason, out.CodedReason = reason.String(), messagepb.Of(reason)
+	out.Phase = migration.PhaseOver.String()
 	return out
 }
 
@@ -445,7 +447,9 @@ func (v *moves) cancel(ctx context.Context, name string) error {
 	act := cluster.MoveMachine{Group: name}
 	v.a.DB.View(func(s *pb.State) {
 		mig := s.Groups[name].GetMigration()
-		act.Migration, act.From, act.To = mig.GetId(), mig.GetFrom(), mig.GetTo()
+		act.Migration = mig.GetId()
+		act.From = mig.GetFrom()
+		act.To = mig.GetTo()
 	})
 	return v.end(ctx, act, catalog.CancelledByAdministrator.With())
 }
@@ -514,18 +518,30 @@ func (v *moves) change(id uint64, f func(*apipb.MigrationUpdate)) {
 
 func (v *moves) progress(id uint64, p migration.Progress) {
 	v.change(id, func(up *apipb.MigrationUpdate) {
-		up.Phase, up.Bytes, up.Rounds, up.Rate, up.Remaining, up.DirtyRate = p.Phase.String(), p.Sent, p.Rounds, p.Rate, p.Remaining, p.Dirty
-		up.TotalMs, up.ExpectedMs, up.PauseLimitMs = p.Elapsed.Milliseconds(), p.Expected.Milliseconds(), p.PauseLimit.Milliseconds()
+		up.Phase = p.Phase.String()
+		up.Bytes = p.Sent
+		up.Rounds = p.Rounds
+		up.Rate = p.Rate
+		up.Remaining = p.Remaining
+		up.DirtyRate = p.Dirty
+		up.TotalMs = p.Elapsed.Milliseconds()
+		up.ExpectedMs = p.Expected.Milliseconds()
+		up.PauseLimitMs = p.PauseLimit.Milliseconds()
 	})
 }
 
 func (v *moves) result(id uint64, r migrator.Result) {
 	v.change(id, func(up *apipb.MigrationUpdate) {
 		reason := r.CodedReason.Or(r.Reason)
-		up.Done, up.Reason, up.CodedReason, up.Bytes, up.Rounds, up.Phase = true, reason.String(), messagepb.Of(reason), r.Bytes, r.Rounds,
-			migration.PhaseOver.String()
+		up.Done = true
+		up.Reason, up.CodedReason = reason.String(), messagepb.Of(reason)
+		up.Bytes = r.Bytes
+		up.Rounds = r.Rounds
+		up.Phase = migration.PhaseOver.String()
 		up.Carriage, up.CodedCarriage = messagepb.Split(r.Carriage.CodedText())
-		up.TotalMs, up.PauseUs, up.QemuPauseMs = r.Total.Milliseconds(), r.Pause.Microseconds(), r.QEMUPause.Milliseconds()
+		up.TotalMs = r.Total.Milliseconds()
+		up.PauseUs = r.Pause.Microseconds()
+		up.QemuPauseMs = r.QEMUPause.Milliseconds()
 		switch r.Outcome {
 		case migration.Moved, migration.MovedUnseen:
 			up.Result = "completed"

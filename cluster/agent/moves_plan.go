@@ -76,9 +76,14 @@ func (v *moves) plan(ctx context.Context, act cluster.MoveMachine, mc Machine) (
 	v.a.DB.View(func(s *pb.State) {
 		src, dst := s.Nodes[act.From], s.Nodes[act.To]
 		if g := s.Groups[act.Group]; g != nil && dst != nil && src != nil {
-			p.from, p.to, port, volume = src.Name, dst.Name, dst.ApiPort, g.Volume
+			p.from = src.Name
+			p.to = dst.Name
+			port = dst.ApiPort
+			volume = g.Volume
 			folder = filepath.Join(v.a.Server.Opt.StorageDir, g.Volume, g.Folder)
-			ways, opts, asked = MigrationRoutes(s, src, dst), OptionsOf(s, g.Migration.GetOptions()), g.Migration.GetStartedMs()
+			ways = MigrationRoutes(s, src, dst)
+			opts = OptionsOf(s, g.Migration.GetOptions())
+			asked = g.Migration.GetStartedMs()
 		}
 	})
 	if p.to == "" {

@@ -116,7 +116,8 @@ func withInterval(it Runner, res *pb.Resource, op resources.Op) Runner {
 	if !is {
 		return it
 	}
-	switch every := cluster.ResourceOf(res); op {
+	every := cluster.ResourceOf(res)
+	switch op {
 	case resources.LooksAlive:
 		agent.Interval = every.LooksAlive
 	case resources.IsAlive:

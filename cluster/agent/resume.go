@@ -52,7 +52,8 @@ func (a *Agent) resume(ctx context.Context, name string) error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if delete(a.resumes, name); err != nil {
+	delete(a.resumes, name)
+	if err != nil {
 		a.resumes[name] = last.failed(a.now())
 	}
 	return err

@@ -103,7 +103,8 @@ func (a *Agent) auditMachines() {
 			if au == nil {
 				au = &audit{}
 			}
-			if next[g.Name] = au; au.busy.TryLock() {
+			next[g.Name] = au
+			if au.busy.TryLock() {
 				go func() {
 					defer au.busy.Unlock()
 					a.recordResult("audit/"+g.Name, a.auditMachine(g, au))
@@ -138,7 +139,8 @@ func (a *Agent) auditMachine(g *pb.Group, au *audit) error {
 			}
 		}
 		confirmed := slices.Equal(now, au.suspected)
-		if au.suspected, lost = now, now; !confirmed {
+		au.suspected, lost = now, now
+		if !confirmed {
 			return nil
 		}
 	}

@@ -43,7 +43,8 @@ func TestNewEpochCancelsOnlyEarlierStarts(t *testing.T) {
 	begin("ended", 1)()
 	begin("hangs", 1)
 	begin("new", 2)
-	if s.cancelBefore(2); len(cancelled) != 1 || cancelled[0] != "hangs" {
+	s.cancelBefore(2)
+	if len(cancelled) != 1 || cancelled[0] != "hangs" {
 		t.Fatalf("starts cancelled by cancelBefore(2) = %v, want [hangs]", cancelled)
 	}
 }

@@ -205,7 +205,8 @@ func (v *storageMoves) copyAndSwitch(ctx, wanted context.Context, act cluster.Mo
 func (v *storageMoves) awaitBackupEnd(ctx context.Context, name string) error {
 	for {
 		next, open := v.a.DB.Next(), false
-		if v.a.DB.View(func(s *pb.State) { open = cluster.CaptureOpen(s.Groups[name]) }); !open {
+		v.a.DB.View(func(s *pb.State) { open = cluster.CaptureOpen(s.Groups[name]) })
+		if !open {
 			return nil
 		}
 		if err := v.a.waitClosed(ctx, next); err != nil {
@@ -240,7 +241,8 @@ func (v *storageMoves) finish(ctx context.Context, act cluster.MoveStorage, home
 		next := v.a.DB.Next()
 		_, err := v.a.Propose(ctx, cluster.StorageFinishing(act.Group, act.Move))
 		backedUp := true
-		if v.a.DB.View(func(s *pb.State) { backedUp = cluster.CaptureOpen(s.Groups[act.Group]) }); err == nil && !backedUp {
+		v.a.DB.View(func(s *pb.State) { backedUp = cluster.CaptureOpen(s.Groups[act.Group]) })
+		if err == nil && !backedUp {
 			break
 		}
 		if err == nil {

@@ -77,7 +77,8 @@ func (a *Agent) KeptInTrash(volume, id string) string {
 	if id == "" {
 		return ""
 	}
-	if a.cleanTrash(volume); !a.Bin(volume).Has(id) {
+	a.cleanTrash(volume)
+	if !a.Bin(volume).Has(id) {
 		return ""
 	}
 	return id
@@ -98,7 +99,8 @@ func (a *Agent) cleanTrash(volume string) []trash.Entry {
 	bin := a.Bin(volume)
 	fault := bin.Sweep()
 	entries, err := bin.List()
-	if fault = errors.Join(fault, err); len(entries) > 0 {
+	fault = errors.Join(fault, err)
+	if len(entries) > 0 {
 		fault = errors.Join(fault, t.ages.Measure(bin, entries, a.now()))
 		entries, err = a.deleteDue(volume, entries)
 		fault = errors.Join(fault, err)
@@ -253,7 +255,8 @@ func (a *Agent) pollTrash(volume string, t *volumeTrash, mine bool) {
 		t.fullSince = now
 	}
 	if !mine {
-		if t.entries, t.read = nil, (time.Time{}); !t.fullSince.IsZero() && now.Sub(t.fullSince) >= trashTakeoverDelay {
+		t.entries, t.read = nil, (time.Time{})
+		if !t.fullSince.IsZero() && now.Sub(t.fullSince) >= trashTakeoverDelay {
 			a.cleanTrash(volume)
 		}
 		return
@@ -287,7 +290,8 @@ func (a *Agent) recordAvailable(t *volumeTrash, free int64) {
 	}
 	a.trash.mu.Lock()
 	defer a.trash.mu.Unlock()
-	if t.available, t.lastAvailable = max(available, t.lastAvailable), 0; len(t.entries) > 0 {
+	t.available, t.lastAvailable = max(available, t.lastAvailable), 0
+	if len(t.entries) > 0 {
 		t.lastAvailable = available
 	}
 }

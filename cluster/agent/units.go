@@ -31,7 +31,8 @@ func (a *Agent) guardUnits() {
 			ctx, cancel := context.WithTimeout(a.Ctx, unitsTimeout)
 			err := a.Roles.Host.Guard(ctx, want)
 			cancel()
-			if a.recordResult("units", err); err == nil {
+			a.recordResult("units", err)
+			if err == nil {
 				guarded, began = want, true
 			}
 		}

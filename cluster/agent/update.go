@@ -143,7 +143,9 @@ func startCommand(dir, command string) error {
 		return err
 	}
 	cmd := exec.Command("sh", "-c", commandShell, "quorate-update", dir, command)
-	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = output, output, []*os.File{lock}
+	cmd.Stdout = output
+	cmd.Stderr = output
+	cmd.ExtraFiles = []*os.File{lock}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := child.Start(cmd); err != nil {
 		return err

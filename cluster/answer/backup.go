@@ -60,14 +60,17 @@ func BackupStandings(s *pb.State, now time.Time) (out []*apipb.BackupStanding) {
 		}
 		for _, target := range targets {
 			if p := g.Backups.GetLatest()[target]; p.GetAtMs() > one.AtMs {
-				one.Point, one.Target, one.AtMs = p.Id, target, p.AtMs
+				one.Point = p.Id
+				one.Target = target
+				one.AtMs = p.AtMs
 			}
 			if one.Failed == "" {
 				one.Failed, one.CodedFailed = g.Backups.GetFailed()[target], g.Backups.GetCodedFailed()[target]
 			}
 		}
 		if cluster.IsStandbyCopy(s, name) {
-			one.RunsAt, one.Failed, one.CodedFailed = s.Replicas[name].Peer, "", nil
+			one.RunsAt = s.Replicas[name].Peer
+			one.Failed, one.CodedFailed = "", nil
 		}
 		out = append(out, one)
 	}

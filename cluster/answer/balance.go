@@ -22,7 +22,9 @@ func Balance(s *pb.State, load map[uint64]cluster.NodeLoad, now time.Time) *apip
 	for _, n := range cluster.SortedNodes(s) {
 		info := &apipb.NodeLoad{Node: n.Name, Cpus: n.Facts.GetCpus(), MemoryMib: n.Facts.GetMemoryMib(), Classes: n.Classes}
 		if l, known := load[n.Id]; known {
-			info.Known, info.Load, info.Loaded = true, Load(l), l.Loaded(n)
+			info.Known = true
+			info.Load = Load(l)
+			info.Loaded = l.Loaded(n)
 		}
 		out.Nodes = append(out.Nodes, info)
 	}

@@ -48,8 +48,9 @@ func Checkpoints(g *pb.Group, layers, states map[uint64]int64) *apipb.Checkpoint
 // addCheckpointInfo adds the number of a VM's checkpoints and any warnings about them to out.
 func addCheckpointInfo(g *pb.Group, out *apipb.GroupInfo) {
 	usable := cluster.UsableCheckpoints(g.Checkpoints)
-	out.Checkpoints, out.CheckpointBytes, out.MergeFault, out.CodedMergeFault = uint32(len(usable)), g.Checkpoints.GetLarge(),
-		g.Checkpoints.GetFault(), g.Checkpoints.GetCodedFault()
+	out.Checkpoints = uint32(len(usable))
+	out.CheckpointBytes = g.Checkpoints.GetLarge()
+	out.MergeFault, out.CodedMergeFault = g.Checkpoints.GetFault(), g.Checkpoints.GetCodedFault()
 	if i := slices.IndexFunc(usable, func(c *pb.Checkpoint) bool { return c.Warned }); i >= 0 {
 		out.OldCheckpoint = usable[i].Name
 	}

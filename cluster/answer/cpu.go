@@ -16,7 +16,8 @@ func CPU(s *pb.State) *apipb.ClusterCpuResponse {
 		Model: cluster.CPUModelOf(s), Set: s.Cluster.CpuModel != "", Auto: cluster.IsAutoCPU(s), Models: migration.Models(),
 	}
 	baseline, err := migration.Baseline(cluster.Processors(s))
-	if out.Baseline = baseline; err != nil {
+	out.Baseline = baseline
+	if err != nil {
 		out.WhyNone = err.Error()
 	}
 	var all []migration.Processor

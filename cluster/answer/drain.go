@@ -27,8 +27,10 @@ func Disarm(s *pb.State) *apipb.DisarmInfo {
 func Drain(s *pb.State, n *pb.Node, out *apipb.NodeInfo) {
 	out.Held = withoutDuration(n.Held)
 	until, why := cluster.CodedQuarantine(n)
-	if out.QuarantinedUntilMs = until; until != 0 && out.State == "up" && n.Drain == nil {
-		out.State, out.Reason, out.CodedReason = "quarantined", why.String(), messagepb.Of(why)
+	out.QuarantinedUntilMs = until
+	if until != 0 && out.State == "up" && n.Drain == nil {
+		out.State = "quarantined"
+		out.Reason, out.CodedReason = why.String(), messagepb.Of(why)
 	}
 	out.Returning = slices.Concat(n.Returning.GetGroups(), n.Returning.GetVolumes())
 	d := n.Drain
@@ -51,6 +53,7 @@ func Drain(s *pb.State, n *pb.Node, out *apipb.NodeInfo) {
 	}
 	out.Drain = info
 	if out.State == "up" {
-		out.State, out.Reason, out.CodedReason = info.State, d.Waits, d.CodedWaits
+		out.State = info.State
+		out.Reason, out.CodedReason = d.Waits, d.CodedWaits
 	}
 }

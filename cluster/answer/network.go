@@ -27,7 +27,8 @@ func Network(s *pb.State, n *pb.Network) *apipb.NetworkInfo {
 	}
 	if lost := cluster.CodedLostPaths(s, n.Subnet); len(lost) > 0 {
 		detail := message.Join(lost, "; ")
-		out.State, out.Detail, out.CodedDetail = "partitioned", detail.String(), messagepb.Of(detail)
+		out.State = "partitioned"
+		out.Detail, out.CodedDetail = detail.String(), messagepb.Of(detail)
 	}
 	return out
 }

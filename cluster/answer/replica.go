@@ -55,12 +55,14 @@ func Replica(s *pb.State, r *pb.Replica, now time.Time) *apipb.ReplicaInfo {
 	switch {
 	case r.Conflict:
 		detail := catalog.FailedOverTwice.With()
-		out.State, out.Detail, out.CodedDetail = "conflict", detail.String(), messagepb.Of(detail)
+		out.State = "conflict"
+		out.Detail, out.CodedDetail = detail.String(), messagepb.Of(detail)
 	case r.Role == pb.ReplicaRole_REPLICA_ROLE_LEAVING:
 		out.State = "leaving"
 	case r.Abandoned:
 		detail := catalog.PeerStoppedReplicating.With(r.Peer)
-		out.State, out.Detail, out.CodedDetail = "ended", detail.String(), messagepb.Of(detail)
+		out.State = "ended"
+		out.Detail, out.CodedDetail = detail.String(), messagepb.Of(detail)
 	case lag > limit:
 		out.State = "late"
 	case r.Point == nil:

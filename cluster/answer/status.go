@@ -83,7 +83,8 @@ func Node(s *pb.State, n *pb.Node, vote bool) *apipb.NodeInfo {
 	}
 	Drain(s, n, out)
 	if out.Reason == "" && n.Held != "" {
-		out.State, out.Reason, out.CodedReason = "silent", withoutDuration(n.Held), nil
+		out.State = "silent"
+		out.Reason, out.CodedReason = withoutDuration(n.Held), nil
 	}
 	for _, a := range n.Addresses {
 		out.Addresses = append(out.Addresses, &apipb.Address{Network: a.Network, Host: a.Host})
@@ -135,7 +136,10 @@ func Volume(s *pb.State, v *pb.Volume) *apipb.VolumeInfo {
 		out.MovingTo = cluster.NodeName(s, v.MoveTo)
 	}
 	out.Directory = v.Directory
-	out.Maintenance, out.Held, out.Free, out.WarnAt = v.Maintenance, v.Held, v.Free, cluster.WarnAt(v)
+	out.Maintenance = v.Maintenance
+	out.Held = v.Held
+	out.Free = v.Free
+	out.WarnAt = cluster.WarnAt(v)
 	if st := v.UnmapStatus; v.UnmapRate > 0 || st.GetWithheld() > 0 {
 		out.Unmap = &apipb.VolumeUnmapInfo{
 			Rate: v.UnmapRate, Fenceable: v.UnmapFenceable, SweptPercent: st.GetSweptPercent(), Withheld: st.GetWithheld(), Fault: st.GetFault(),
@@ -206,7 +210,8 @@ func Group(s *pb.State, g *pb.Group) *apipb.GroupInfo {
 	switch n := s.Nodes[g.Owner]; {
 	case n.GetState() == pb.NodeState_NODE_STATE_DOWN && g.Desire == pb.Desire_DESIRE_STARTED:
 		detail := catalog.OwnerIsDown.With()
-		out.State, out.Detail, out.CodedDetail = "pending", detail.String(), messagepb.Of(detail)
+		out.State = "pending"
+		out.Detail, out.CodedDetail = detail.String(), messagepb.Of(detail)
 	case g.Status.GetEpoch() != g.Epoch && g.Desire == pb.Desire_DESIRE_STARTED:
 		out.State = "pending"
 	}
@@ -248,9 +253,12 @@ func addSavedState(s *pb.State, g *pb.Group, out *apipb.GroupInfo) {
 	if g.Saved == nil {
 		return
 	}
-	out.SavedMs, out.SavedBytes, out.SavedFault = g.Saved.AtMs, g.Saved.Size, g.Saved.Fault
+	out.SavedMs = g.Saved.AtMs
+	out.SavedBytes = g.Saved.Size
+	out.SavedFault = g.Saved.Fault
 	if g.Desire == pb.Desire_DESIRE_STOPPED {
-		out.State, out.Detail, out.CodedDetail = "saved", g.Saved.Fault, g.Saved.CodedFault
+		out.State = "saved"
+		out.Detail, out.CodedDetail = g.Saved.Fault, g.Saved.CodedFault
 	}
 	if to := g.Saved.To; to != 0 {
 		out.MigratingTo = cluster.NodeName(s, to)

@@ -262,7 +262,9 @@ func (a accountService) DirectoryLookup(
 		if err != nil {
 			return catalog.WithCause.Err(fmt.Sprintf("%.80q", r.Msg.User), err)
 		}
-		res.User, res.Dn, res.Disabled = signin.AccountName(d.Name, u.Name), u.DN, u.Disabled
+		res.User = signin.AccountName(d.Name, u.Name)
+		res.Dn = u.DN
+		res.Disabled = u.Disabled
 		res.Groups, err = conn.GroupsOf(u)
 		return err
 	}); err != nil {

@@ -23,7 +23,9 @@ func (h *API) BalanceShow(ctx context.Context, r *connect.Request[apipb.BalanceS
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	load, s, now := m.AskLoad(ctx), m.DB.Clone(), time.Now()
+	load := m.AskLoad(ctx)
+	s := m.DB.Clone()
+	now := time.Now()
 	info := answer.Balance(s, load, now)
 	if r.Msg.Sample {
 		if info.Sample, err = cluster.BalanceSample(s, load, now, r.Msg.First); err != nil {

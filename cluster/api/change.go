@@ -36,7 +36,8 @@ func (h *API) changeVM(ctx context.Context, m *member.Member, r *apipb.VmChangeR
 	if needsStoppedVM(r.GetSet()) { // the UEFI variables are a disk, and a backup must not copy half of the change
 		op = pb.Operation_OPERATION_DISK_CHANGE
 	}
-	if m.DB.View(func(s *pb.State) { err = checkHardwareChange(s, hardware) }); err != nil {
+	m.DB.View(func(s *pb.State) { err = checkHardwareChange(s, hardware) })
+	if err != nil {
 		return nil, err
 	}
 	if err := m.Claims.Refusal(ctx, op, name); err != nil {
@@ -87,7 +88,10 @@ func (h *API) changeVM(ctx context.Context, m *member.Member, r *apipb.VmChangeR
 		}
 		out, err := m.ChangeMachine(ctx, name, folder, res.Saved, c)
 		res.Trash = trashed()
-		res.Running, res.Waits, res.Why, res.Device = out.Running, differences(out.Waits), out.Why, out.Device
+		res.Running = out.Running
+		res.Waits = differences(out.Waits)
+		res.Why = out.Why
+		res.Device = out.Device
 		return err
 	})
 	return res, err
@@ -114,7 +118,8 @@ func onlyLimits(r *apipb.VmChangeRequest) bool {
 // changes have no such cost.
 func checkDiskChange(ctx context.Context, m *member.Member, name, folder string, c changes.Change) error {
 	backedUp := false
-	if m.DB.View(func(s *pb.State) { backedUp = cluster.CaptureOpen(s.Groups[name]) }); !backedUp {
+	m.DB.View(func(s *pb.State) { backedUp = cluster.CaptureOpen(s.Groups[name]) })
+	if !backedUp {
 		return nil
 	}
 	var running *vm.Settings

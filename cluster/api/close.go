@@ -83,7 +83,9 @@ func (h *API) CsvRemove(
 }
 
 func removeVolume(ctx context.Context, m *member.Member, r *apipb.CsvRemoveRequest) (_ *apipb.CsvRemoveResponse, err error) {
-	name, disk, dir := r.Volume, "", ""
+	name := r.Volume
+	disk := ""
+	dir := ""
 	m.DB.View(func(s *pb.State) {
 		disk, dir = s.Disks[s.Volumes[name].GetDisk()].GetName(), s.Volumes[name].GetDirectory()
 	})

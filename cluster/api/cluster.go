@@ -148,13 +148,15 @@ func (h *API) removeNode(ctx context.Context, m *member.Member, r *apipb.NodeRem
 // checkHandOver refuses only after a barrier, because another node may just have been resumed.
 func checkHandOver(ctx context.Context, m *member.Member, node uint64) (err error) {
 	check := func(s *pb.State) { err = cluster.CheckHandOver(s, node) }
-	if m.DB.View(check); err == nil {
+	m.DB.View(check)
+	if err == nil {
 		return nil
 	}
 	if err := m.Barrier(ctx); err != nil {
 		return err
 	}
-	if m.DB.View(check); err != nil {
+	m.DB.View(check)
+	if err != nil {
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	return nil

@@ -65,7 +65,9 @@ func toDelete(ctx context.Context, m *member.Member, r *connect.Request[apipb.Vm
 	if err := m.PrepareTrash(volume); err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	res.HighlyAvailable, res.Saved, res.TrashKeepMs = known, saved, m.TrashKeep().Milliseconds()
+	res.HighlyAvailable = known
+	res.Saved = saved
+	res.TrashKeepMs = m.TrashKeep().Milliseconds()
 	return res, nil
 }
 

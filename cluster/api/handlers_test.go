@@ -48,7 +48,8 @@ func TestErrorsHaveDistinctCodes(t *testing.T) {
 		}
 	}
 	var ce *connect.Error
-	if errors.As(withErrorCode(&replica.QuorumError{Votes: replica.Votes{Have: 1, Needed: 2, Total: 3}}), &ce); len(ce.Details()) != 1 {
+	errors.As(withErrorCode(&replica.QuorumError{Votes: replica.Votes{Have: 1, Needed: 2, Total: 3}}), &ce)
+	if len(ce.Details()) != 1 {
 		t.Errorf("a QuorumError has %d details, want one with the votes", len(ce.Details()))
 	}
 }

@@ -153,7 +153,9 @@ func TestMachineIsImportedWithTheFilesBesideIt(t *testing.T) {
 	} {
 		q := &apipb.VmImportRequest{Files: files}
 		if name == "web disk" {
-			q.MemoryMib, q.Os, q.Firmware = 64, "Windows", "BIOS"
+			q.MemoryMib = 64
+			q.Os = "Windows"
+			q.Firmware = "BIOS"
 		}
 		if _, err := imports(t, r.root, q); err != nil {
 			t.Errorf("VmImport of %s = %v, want nil", name, err)

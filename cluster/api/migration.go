@@ -52,7 +52,8 @@ func (h *API) MigrationList(
 			default:
 				up = member.Waiting(s, q)
 				if up.Waits == "" {
-					up.Phase, up.Note, up.CodedNote = migration.PhasePrepare.String(), silent[q.Migration.From], nil
+					up.Phase = migration.PhasePrepare.String()
+					up.Note, up.CodedNote = silent[q.Migration.From], nil
 				}
 			}
 			res.Moves = append(res.Moves, up)
@@ -138,8 +139,13 @@ func (h *API) MigrationSet(
 		if remedies == "" {
 			remedies = remediesText(migration.DefaultRemedies())
 		}
-		streams, rate, most, pause := o.GetStreams(), o.GetBandwidth(), o.GetMaxBandwidth(), o.GetMaxPauseMs()
-		res.Out, res.In, res.NodeBandwidth = uint32(cluster.MovesOut(s)), uint32(cluster.MovesIn(s)), s.Cluster.Migration.GetNodeBandwidth()
+		streams := o.GetStreams()
+		rate := o.GetBandwidth()
+		most := o.GetMaxBandwidth()
+		pause := o.GetMaxPauseMs()
+		res.Out = uint32(cluster.MovesOut(s))
+		res.In = uint32(cluster.MovesIn(s))
+		res.NodeBandwidth = s.Cluster.Migration.GetNodeBandwidth()
 		res.Options = &apipb.MigrationOptions{
 			Streams: &streams, Compression: &compression, Bandwidth: &rate, MaxBandwidth: &most, Remedies: &remedies, MaxPauseMs: &pause,
 		}

@@ -72,9 +72,13 @@ func (h *API) describe(ctx context.Context) (*apipb.NodeDescription, error) {
 		}
 		d.LogKey = logKey.PublicKey().Bytes()
 	} else {
-		d.Joined, d.ClusterId, d.NodeId = true, m.ID.ClusterID, m.ID.NodeID
+		d.Joined = true
+		d.ClusterId = m.ID.ClusterID
+		d.NodeId = m.ID.NodeID
 		m.DB.View(func(s *pb.State) {
-			d.ClusterName, d.ClusterCpuModel, d.VirtualNetworks = s.GetCluster().GetName(), cluster.CPUSetting(s), answer.VirtualNetworks(s)
+			d.ClusterName = s.GetCluster().GetName()
+			d.ClusterCpuModel = cluster.CPUSetting(s)
+			d.VirtualNetworks = answer.VirtualNetworks(s)
 			d.Disks, d.Profile = answer.UsedDisks(s), cmp.Or(s.GetCluster().GetSensitivity(), d.Profile)
 			d.AuthorityEverywhere = len(s.GetCluster().GetTrust().GetAuthorities()) == 0
 		})

@@ -215,7 +215,8 @@ func (r *restoring) groups(ctx context.Context) {
 		case cluster.TypeRole:
 			if is == nil {
 				_, err := createGroup(ctx, r.m, &apipb.GroupCreateRequest{Name: name})
-				if r.report("groups", name, err); err != nil {
+				r.report("groups", name, err)
+				if err != nil {
 					continue
 				}
 			}

@@ -143,7 +143,8 @@ func tagsOf(ctx context.Context, m *member.Member, name string) (each [][]string
 			settings, _ := vm.Load(folder)
 			return settings, nil
 		})
-		if cancel(); !os.IsNotExist(err) {
+		cancel()
+		if !os.IsNotExist(err) {
 			each = append(each, settings.Tags)
 		}
 	}

@@ -26,7 +26,10 @@ func (h *API) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRequest
 		return nil, err
 	}
 	cmd := &pb.GroupDesire{Name: q.Name, Desire: pb.Desire_DESIRE_STOPPED, Hard: q.Hard}
-	limit, may, asks, res := member.RoleWait, time.Duration(0), false, &apipb.VmStopResponse{}
+	limit := member.RoleWait
+	may := time.Duration(0)
+	asks := false
+	res := &apipb.VmStopResponse{}
 	if !m.IsRole(q.Name) {
 		by := m.StopTime(ctx, q.Name)
 		may = max(by, time.Duration(q.TimeoutMs)*time.Millisecond)
@@ -50,7 +53,8 @@ func (h *API) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRequest
 			cmd.StopTimeoutMs = max(cmd.StopTimeoutMs, (may + ask).Milliseconds())
 		}
 		asks = asks && !q.Hard && ask > 0
-		if limit = max(may+ask, time.Duration(cmd.StopTimeoutMs)*time.Millisecond) + agent.StopMargin; asks {
+		limit = max(may+ask, time.Duration(cmd.StopTimeoutMs)*time.Millisecond) + agent.StopMargin
+		if asks {
 			limit = may
 			if q.WaitMs > 0 {
 				limit = time.Duration(q.WaitMs) * time.Millisecond

@@ -33,7 +33,8 @@ func (h *API) withTasks(ctx context.Context) (*member.Member, error) {
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	if m.DB.View(func(s *pb.State) { err = cluster.Has(s, cluster.TaskFormat) }); err != nil {
+	m.DB.View(func(s *pb.State) { err = cluster.Has(s, cluster.TaskFormat) })
+	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	return m, nil
@@ -139,7 +140,9 @@ func taskInfo(s *pb.State, t *pb.Task) *apipb.TaskInfo {
 		info.State = "cancelling"
 	default:
 		reason := cluster.CodedTaskWaits(s, t)
-		if info.State, info.Reason, info.CodedReason = "running", reason.String(), messagepb.Of(reason); info.Reason != "" {
+		info.State = "running"
+		info.Reason, info.CodedReason = reason.String(), messagepb.Of(reason)
+		if info.Reason != "" {
 			info.State = "waiting"
 		} else if t.Operation == pb.Operation_OPERATION_DISK_COPY && t.Done > 0 {
 			info.LeftMs = int64(float64(max(0, time.Now().UnixMilli()-t.BegunMs)) * float64(t.Total-t.Done) / float64(t.Done))

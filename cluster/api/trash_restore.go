@@ -138,7 +138,8 @@ func (t trashRestore) disk(ctx context.Context) (*apipb.TrashRestoreResponse, er
 	if err := quota.Admit(ctx, quota.Demand{Machine: place.Name, AddedDisk: size}); err != nil {
 		return nil, err
 	}
-	if t.out.Name = place.Name; t.req.Check {
+	t.out.Name = place.Name
+	if t.req.Check {
 		return nil, t.m.Claims.Refusal(ctx, pb.Operation_OPERATION_DISK_CHANGE, place.Name)
 	}
 	at, err := locate(ctx, t.m, place.Name)
@@ -195,7 +196,9 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 		return err
 	}
 	add := &apipb.VmDiskAdd{Path: file, Format: t.entry.Disk.Format, Bus: t.entry.Disk.Bus}
-	add.MaxIops, add.MaxThroughput, add.NoBackup = t.entry.Disk.MaxIOPS, t.entry.Disk.MaxThroughput, t.entry.Disk.NoBackup
+	add.MaxIops = t.entry.Disk.MaxIOPS
+	add.MaxThroughput = t.entry.Disk.MaxThroughput
+	add.NoBackup = t.entry.Disk.NoBackup
 	if ctx, err = t.m.Claims.Commit(ctx); err != nil {
 		return errors.Join(err, putBack())
 	}

@@ -92,7 +92,8 @@ func testUnmap(ctx context.Context, s *pb.State, v *pb.Volume, ask unmapTester) 
 		case res.Tested:
 			tested, fenceable = true, res.Fenceable
 		}
-		if asked = true; !res.OneSession {
+		asked = true
+		if !res.OneSession {
 			several = append(several, n.Name)
 		}
 	}

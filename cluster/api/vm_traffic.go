@@ -51,7 +51,9 @@ func (t *trafficMeter) measure(now time.Time, count func() map[string]trafficCou
 	if span < trafficInterval {
 		return t.rates
 	}
-	t.at, t.counters, t.rates = now, count(), map[string]*apipb.VmTraffic{}
+	t.at = now
+	t.counters = count()
+	t.rates = map[string]*apipb.VmTraffic{}
 	// A sum falls when a device is removed.
 	rate := func(from, to int64) int64 { return int64(float64(max(0, to-from)) / span.Seconds()) }
 	for name, is := range t.counters {

@@ -20,7 +20,9 @@ func keepAccounts(out, s *pb.State, secrets bool) {
 	// The users of a directory are recorded again when they sign in.
 	maps.DeleteFunc(out.Accounts, func(_ string, a *pb.Account) bool { return a.Directory != "" })
 	for _, a := range out.Accounts {
-		a.SinceMs, a.SignedInMs, a.Places = 0, 0, nil
+		a.SinceMs = 0
+		a.SignedInMs = 0
+		a.Places = nil
 		a.WrongCodes = 0
 		if !secrets {
 			a.SecondFactor = nil

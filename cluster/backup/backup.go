@@ -81,14 +81,18 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 		}
 	}
 	for _, b := range s.BackupSchedules {
-		b.SinceMs, b.SlotMs, b.UntilMs = 0, 0, 0
+		b.SinceMs = 0
+		b.SlotMs = 0
+		b.UntilMs = 0
 	}
 	if r := s.BackupReporting; r != nil {
 		r.LastMs = 0
 	}
 	out.Peers, out.Replicas = s.Peers, s.Replicas
 	for _, p := range s.Peers {
-		p.Unconfirmed, p.Silent, p.CodedSilent, p.SilentMs = 0, "", nil, 0
+		p.Unconfirmed = 0
+		p.Silent, p.CodedSilent = "", nil
+		p.SilentMs = 0
 	}
 	for name, r := range s.Replicas {
 		out.Replicas[name] = &pb.Replica{

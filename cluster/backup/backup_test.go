@@ -178,7 +178,9 @@ func TestDailyBackups(t *testing.T) {
 	if again, err := os.Stat(path); err != nil || !os.SameFile(first, again) {
 		t.Errorf("the daily backup was rewritten although nothing changed (Stat error: %v)", err)
 	}
-	s.NextEvent, s.Nodes[2].Epoch, s.Groups["sql"].Owner = 99, 7, 2
+	s.NextEvent = 99
+	s.Nodes[2].Epoch = 7
+	s.Groups["sql"].Owner = 2
 	write()
 	if again, err := os.Stat(path); err != nil || !os.SameFile(first, again) {
 		t.Errorf("the daily backup was rewritten although no setting changed (Stat error: %v)", err)

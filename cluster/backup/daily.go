@@ -71,7 +71,9 @@ func (d *Daily) Write(s *pb.State, now time.Time) error {
 	if err := durable.Write(d.path(prefix, now), file, 0o600); err != nil {
 		return err
 	}
-	d.written, d.prefix, ours[prefix] = b.State, prefix, true
+	d.written = b.State
+	d.prefix = prefix
+	ours[prefix] = true
 	return d.removeOldest(ours)
 }
 

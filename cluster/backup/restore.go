@@ -41,7 +41,9 @@ func Settings(now, saved *pb.State, newCluster bool) (out []Step) {
 			out = append(out, Step{what, c})
 		}
 	}
-	was, is, nodes := saved.Cluster, now.Cluster, Nodes(now, saved)
+	was := saved.Cluster
+	is := now.Cluster
+	nodes := Nodes(now, saved)
 	set := &pb.ClusterSet{}
 	if was.Sensitivity != "" && was.Sensitivity != is.Sensitivity && newCluster {
 		set.Sensitivity = &was.Sensitivity
@@ -187,7 +189,9 @@ func backupsOfMachines(now, saved *pb.State) (out []Step) {
 		if now.BackupTargets[name] == nil {
 			set := &pb.BackupTargetSet{Add: true, Target: proto.CloneOf(saved.BackupTargets[name])}
 			if id := saved.Cluster.GetId(); cluster.FormatOf(now) < cluster.IdentityFormat {
-				set.Target.Id, set.Target.FormerClusters, set.Target.Uncompressed = "", nil, false
+				set.Target.Id = ""
+				set.Target.FormerClusters = nil
+				set.Target.Uncompressed = false
 			} else if id != now.Cluster.GetId() { // the schedules continue to expire the restore points of the lost cluster
 				set.Target.FormerClusters = append(set.Target.FormerClusters, id, saved.Cluster.GetName())
 			}

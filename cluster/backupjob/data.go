@@ -130,7 +130,8 @@ func running(mc *vm.Machine, job Job, files vmFiles) protection.Source {
 		o := capture.Options{Series: series, Files: func(ctx context.Context) (map[string][]byte, error) {
 			return runCancellable(ctx, func() (map[string][]byte, error) { return vm.WithTPMState(mc.Folder(), maps.Clone(small)) }, nil)
 		}}
-		if o.NoFreeze = !files.settings.FreezesForBackup(); job.Peer != nil {
+		o.NoFreeze = !files.settings.FreezesForBackup()
+		if job.Peer != nil {
 			o.NoFreeze = !files.settings.FreezesForReplica(job.Previous, time.Now())
 		}
 		for i, d := range now.Disks {
@@ -222,7 +223,8 @@ func runCancellable[T any](ctx context.Context, do func() (T, error), late func(
 // backup replaces it.
 func (s Server) Clean(ctx context.Context, machine string) error {
 	if mc := s.Machine(machine); mc != nil {
-		if err := capture.Clean(ctx, mc); !mc.Gone() {
+		err := capture.Clean(ctx, mc)
+		if !mc.Gone() {
 			return err
 		}
 	}

@@ -152,7 +152,8 @@ func (r *Runner) Run(ctx context.Context, act cluster.RunBackup) error {
 		zap.Error(err))
 	if err != nil {
 		reason := message.OfError(err)
-		end.Reason, end.CodedReason, end.Failed = reason.String(), messagepb.Of(reason), !errors.Is(err, ErrEnded)
+		end.Reason, end.CodedReason = reason.String(), messagepb.Of(reason)
+		end.Failed = !errors.Is(err, ErrEnded)
 	}
 	if err := r.end(ctx, end, act.Off); err != nil {
 		return err
@@ -212,8 +213,11 @@ func (r *Runner) describe(act cluster.RunBackup, number uint64) (job Job, err er
 			ClusterID: s.Cluster.Id, Added: AddedAt(g), Off: act.Off, Full: cluster.NeedsFullBackup(g, j.Target),
 			Compress: cluster.Compresses(s, s.BackupTargets[j.Target]), tenure: cluster.TenureOf(g),
 		}
-		if r := s.Replicas[g.Name]; cluster.IsReplicaTarget(j.Target) {
-			job.Target, job.Peer, job.Standing = &pb.BackupTarget{Name: j.Target}, proto.CloneOf(s.Peers[r.Peer]), cluster.StandingOf(s, r)
+		r := s.Replicas[g.Name]
+		if cluster.IsReplicaTarget(j.Target) {
+			job.Target = &pb.BackupTarget{Name: j.Target}
+			job.Peer = proto.CloneOf(s.Peers[r.Peer])
+			job.Standing = cluster.StandingOf(s, r)
 			job.Previous = time.UnixMilli(r.Point.GetAtMs())
 		}
 	})

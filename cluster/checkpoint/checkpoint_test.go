@@ -69,7 +69,8 @@ func TestDiskLimitsOutliveLayers(t *testing.T) {
 		var drives []struct{ Inserted struct{ IOPS int64 } }
 		q, err := r.m.Monitor(t.Context())
 		must(t, err)
-		if must(t, q.Execute(t.Context(), "query-block", nil, &drives)); drives[0].Inserted.IOPS != want {
+		must(t, q.Execute(t.Context(), "query-block", nil, &drives))
+		if drives[0].Inserted.IOPS != want {
 			t.Errorf("limits %s = %v, want %d IOPS for the first disk", when, drives, want)
 		}
 	}
@@ -113,7 +114,8 @@ func TestWorkIsCutOff(t *testing.T) {
 				}
 				more = r.tend(ctx) != nil
 				end()
-				if r.before = nil; !power {
+				r.before = nil
+				if !power {
 					r.kill()
 				}
 				if err := r.tend(t.Context()); err != nil && !strings.Contains(err.Error(), "no longer running") {

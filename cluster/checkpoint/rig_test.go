@@ -296,7 +296,9 @@ func (r *rig) check() {
 			if want[d.Path] == nil {
 				continue
 			}
-			path, format, copied := d.Path, d.Format, filepath.Join(r.t.TempDir(), "disk")
+			path := d.Path
+			format := d.Format
+			copied := filepath.Join(r.t.TempDir(), "disk")
 			if layer != 0 {
 				path, format = vm.OverlayPath(layer, i), "qcow2"
 			}

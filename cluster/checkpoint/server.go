@@ -176,7 +176,8 @@ func (Server) Sweep(_ context.Context, g *pb.Group, folder string) error {
 	cp := g.Checkpoints
 	layers, states := []uint64{cp.Top}, []uint64{g.Saved.GetRevert()}
 	for _, c := range cp.List {
-		if layers = append(layers, c.Layer); c.Complete && !c.Deleted {
+		layers = append(layers, c.Layer)
+		if c.Complete && !c.Deleted {
 			states = append(states, c.Id)
 		}
 	}

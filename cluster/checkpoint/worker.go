@@ -52,7 +52,8 @@ func (w *Worker) setMerging(group string, done, total int64) {
 	if w.merging == nil {
 		w.merging = map[string][2]int64{}
 	}
-	if w.merging[group] = [2]int64{done, total}; total == 0 {
+	w.merging[group] = [2]int64{done, total}
+	if total == 0 {
 		delete(w.merging, group)
 	}
 }
@@ -134,7 +135,8 @@ func (w *Worker) Tend(ctx context.Context, act cluster.TendCheckpoints) error {
 	end := &pb.CheckpointsEnd{Group: act.Group, Epoch: act.Epoch, Work: k.id}
 	var fault error
 	unfollowed := k.syncLayers(ctx) // a persistent error is returned by the second call below
-	if end.Request = k.g.Checkpoints.GetRequest().GetId(); unfollowed == nil {
+	end.Request = k.g.Checkpoints.GetRequest().GetId()
+	if unfollowed == nil {
 		k.thawLeftover(ctx)
 		fault = k.runNext(ctx)
 	}
@@ -153,7 +155,8 @@ func (w *Worker) Tend(ctx context.Context, act cluster.TendCheckpoints) error {
 	case fault != nil && k.process != nil && k.process.Gone():
 		fault = errStopped // instead of the monitor's error
 	}
-	if end.Settled = k.settled; fault == nil {
+	end.Settled = k.settled
+	if fault == nil {
 		end.Request = 0
 	} else {
 		end.Fault, end.CodedFault = messagepb.Split(message.OfError(fault))

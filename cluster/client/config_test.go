@@ -114,7 +114,9 @@ func TestConfigIsFoundByNameAndAddress(t *testing.T) {
 	files := map[string]client.Config{}
 	for name, address := range map[string]string{"a": "192.0.2.1:7400", "b": "[2001:db8::1]:7400", "c": ""} {
 		c := config
-		c.Cluster, c.Address, c.Nodes = name, address, []string{"192.0.2.9:7400"}
+		c.Cluster = name
+		c.Address = address
+		c.Nodes = []string{"192.0.2.9:7400"}
 		files[name+".yaml"] = c
 	}
 	dir := writeConfigs(t, files)

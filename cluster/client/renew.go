@@ -67,7 +67,9 @@ func (c Config) Renew(ctx context.Context, cluster *Client, now time.Time) error
 	if err != nil {
 		return err
 	}
-	c.Certificate, c.Key, c.CA = string(res.Msg.Certificate), string(key), string(res.Msg.Ca)
+	c.Certificate = string(res.Msg.Certificate)
+	c.Key = string(key)
+	c.CA = string(res.Msg.Ca)
 	if _, _, err := c.keys(); err != nil {
 		return err
 	}

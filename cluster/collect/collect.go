@@ -84,7 +84,9 @@ func journal(ctx context.Context, unit string, since, until time.Time) File {
 	out, errs := &tail{limit: maxJournal}, &tail{limit: 1000}
 	cmd := exec.CommandContext(ctx, "journalctl", "--quiet", "--no-pager", "--output=short-iso-precise", "--unit="+unit+".service",
 		fmt.Sprintf("--since=@%d", since.Unix()), fmt.Sprintf("--until=@%d", until.Unix()+1))
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = out, errs, time.Second
+	cmd.Stdout = out
+	cmd.Stderr = errs
+	cmd.WaitDelay = time.Second
 	err := cmd.Run()
 	f.Data = out.end()
 	switch {

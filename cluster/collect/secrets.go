@@ -40,10 +40,14 @@ func (s *secrets) redactConfig(file []byte) ([]byte, error) {
 
 // redactNode redacts values whose key, or a parent key, names a secret. The path of a secret file is not a secret.
 func (s *secrets) redactNode(n *yaml.Node, isSecret bool) {
-	n.HeadComment, n.LineComment, n.FootComment = "", "", ""
+	n.HeadComment = ""
+	n.LineComment = ""
+	n.FootComment = ""
 	if n.Kind == yaml.ScalarNode && isSecret && n.Value != "" {
 		s.texts = append(s.texts, n.Value)
-		n.Value, n.Tag, n.Style = secret.Hidden, "!!str", 0
+		n.Value = secret.Hidden
+		n.Tag = "!!str"
+		n.Style = 0
 	}
 	for i, c := range n.Content {
 		below := isSecret

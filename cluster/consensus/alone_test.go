@@ -20,7 +20,9 @@ func TestWitnessAloneVotes(t *testing.T) {
 		g.start(1, nil)
 		g.start(2, nil)
 		w := g.start(testWitness, func(o *Options) {
-			o.Witness, o.Host, o.Generation = true, 1, 1
+			o.Witness = true
+			o.Host = 1
+			o.Generation = 1
 			o.Confirm = func(context.Context) error { return nil }
 		})
 		lead := g.leader(1, 2)
@@ -60,7 +62,9 @@ func TestOneOfTwoWitnessesRules(t *testing.T) {
 		defer g.stop()
 		for _, id := range []uint64{testWitness, testWitness + 1} {
 			g.start(id, func(o *Options) {
-				o.Witness, o.Host, o.Generation = true, 1, 1
+				o.Witness = true
+				o.Host = 1
+				o.Generation = 1
 				o.Confirm = func(context.Context) error { return nil }
 			})
 		}
@@ -81,7 +85,9 @@ func TestWitnessThatLostItsLUNDoesNotRule(t *testing.T) {
 		defer g.stop()
 		lost := make(chan struct{})
 		w := g.start(testWitness, func(o *Options) {
-			o.Witness, o.Host, o.Generation = true, 1, 1
+			o.Witness = true
+			o.Host = 1
+			o.Generation = 1
 			o.Confirm = func(context.Context) error {
 				select {
 				case <-lost:

@@ -162,7 +162,9 @@ func (c *Core) Tick() {
 // noteLead notes that this voter leads, if it does.
 func (c *Core) noteLead() {
 	if c.Leader() {
-		c.led, c.leader, c.contact = c.ticks, c.cfg.ID, true
+		c.led = c.ticks
+		c.leader = c.cfg.ID
+		c.contact = true
 	}
 }
 
@@ -171,7 +173,8 @@ func (c *Core) ticksWithoutLeader() int { return c.ticks - c.led }
 
 // SetHosting sets whether this voter's node hosts the witness.
 func (c *Core) SetHosting(on bool) {
-	if c.hosting = on; on {
+	c.hosting = on
+	if on {
 		c.campaignIfDue(true)
 	}
 }
@@ -254,7 +257,9 @@ func (c *Core) Step(m *raftpb.Message) error {
 			return nil
 		}
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
-		c.led, c.leader, c.contact = c.ticks, m.GetFrom(), true
+		c.led = c.ticks
+		c.leader = m.GetFrom()
+		c.contact = true
 	case raftpb.MsgProp:
 		// Nodes of earlier versions forward configuration changes.
 		if slices.ContainsFunc(m.GetEntries(), isChange) {
@@ -343,7 +348,9 @@ func (c *Core) Process(ctx context.Context) (Output, error) {
 			return out, err
 		}
 	}
-	rd, messages, rest := c.begun.Ready, c.begun.late, c.begun.rest
+	rd := c.begun.Ready
+	messages := c.begun.late
+	rest := c.begun.rest
 	c.begun = nil
 	out := Output{states: rd.ReadStates, Progress: true}
 	if rd.HardState != nil && !mutant.On("hard state left out") {
@@ -449,7 +456,9 @@ func (c *Core) persist(ctx context.Context, rd raft.Ready, rest []*raftpb.Entry,
 		if err := c.cfg.Machine.Restore(rd.Snapshot.GetData()); err != nil {
 			return fmt.Errorf("restore the database from the leader's snapshot: %w", err)
 		}
-		c.applied, c.conf, out.Restored = rd.Snapshot.GetMetadata().GetIndex(), rd.Snapshot.GetMetadata().GetConfState(), true
+		c.applied = rd.Snapshot.GetMetadata().GetIndex()
+		c.conf = rd.Snapshot.GetMetadata().GetConfState()
+		out.Restored = true
 	} else if len(rd.Entries) > 0 || rd.MustSync || unsafe {
 		err := c.cfg.Log.Save(ctx, c.hard, rd.Entries)
 		if errors.Is(err, journal.ErrFull) {

@@ -106,11 +106,13 @@ func TestVoterThatJustStartedVotesOnlyIfItIsAskedForTheTime(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if ask(""); len(sent) > 0 {
+	ask("")
+	if len(sent) > 0 {
 		t.Fatalf("response to the untimed vote request of an earlier version = %v, want none", sent)
 	}
 	now = now.Add(70 * time.Millisecond)
-	if ask(campaignTimed); len(sent) != 1 || sent[0].GetReject() || binary.BigEndian.Uint64(sent[0].GetContext()) != 70 {
+	ask(campaignTimed)
+	if len(sent) != 1 || sent[0].GetReject() || binary.BigEndian.Uint64(sent[0].GetContext()) != 70 {
 		t.Fatalf("response to a timed vote request 70 ms after the start = %v, want one grant that reports 70 ms", sent)
 	}
 }

@@ -282,14 +282,22 @@ func TestPartitionInTime(t *testing.T) {
 		g := newGroup(t, 1, 2, testWitness)
 		defer g.stop()
 		g.start(1, nil)
-		g.start(testWitness, func(o *Options) { o.Witness, o.Host, o.Generation = true, 1, 1 })
+		g.start(testWitness, func(o *Options) {
+			o.Witness = true
+			o.Host = 1
+			o.Generation = 1
+		})
 		if err := propose(g.leader(1), 42, 5*time.Second); err != nil {
 			t.Fatal(err)
 		}
 		g.kill(1)
 		g.kill(testWitness)
 		g.start(2, func(o *Options) { o.Guard = electionTicks }).SetHosting(true)
-		g.start(testWitness, func(o *Options) { o.Witness, o.Host, o.Generation = true, 2, 2 })
+		g.start(testWitness, func(o *Options) {
+			o.Witness = true
+			o.Host = 2
+			o.Generation = 2
+		})
 		if err := g.leader(2).Barrier(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -303,7 +311,11 @@ func TestOutdatedWitnessEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 2, testWitness)
 		defer g.stop()
-		w := g.start(testWitness, func(o *Options) { o.Witness, o.Host, o.Generation = true, 1, 1 })
+		w := g.start(testWitness, func(o *Options) {
+			o.Witness = true
+			o.Host = 1
+			o.Generation = 1
+		})
 		w.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: proto.Uint64(1), To: proto.Uint64(testWitness), Term: proto.Uint64(9)}, 2)
 		if err := w.Err(); !errors.Is(err, ErrOutdated) {
 			t.Fatalf("Err() after a higher generation = %v, want ErrOutdated", err)
@@ -317,7 +329,9 @@ func TestUnconfirmedWitnessSaysNothing(t *testing.T) {
 		defer g.stop()
 		g.start(1, nil)
 		w := g.start(testWitness, func(o *Options) {
-			o.Witness, o.Host, o.Generation = true, 1, 1
+			o.Witness = true
+			o.Host = 1
+			o.Generation = 1
 			o.Confirm = func(context.Context) error { return disk.ErrConflict }
 		})
 		if err := w.Err(); !errors.Is(err, disk.ErrConflict) {

@@ -128,7 +128,9 @@ func (v *soleVoter) fillUnencrypted(key hpke.PrivateKey) {
 
 func TestOnlyTheCurrentReadersCanOpenALog(t *testing.T) {
 	v := newSoleVoter(t)
-	first, second, added := newKey(t), newKey(t), newKey(t)
+	first := newKey(t)
+	second := newKey(t)
+	added := newKey(t)
 	v.fillUnencrypted(first)
 	v.readers = [][]byte{second.PublicKey().Bytes(), []byte("a damaged key")}
 	v.must(v.maintain())

@@ -56,7 +56,10 @@ func (v *Voter) measureSilence(now time.Time) {
 // begin resets the state of an earlier election.
 func (s *silence) begin(term uint64) {
 	if s.term != term {
-		s.term, s.own, s.least, s.untimed = term, 0, 1<<63-1, false
+		s.term = term
+		s.own = 0
+		s.least = 1<<63 - 1
+		s.untimed = false
 	}
 }
 

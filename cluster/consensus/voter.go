@@ -198,7 +198,9 @@ func (v *Voter) observe(at time.Time) (elected bool) {
 	}
 	if elected = now.IsLeader && (!old.IsLeader || old.Term != now.Term); elected {
 		now.Silence, now.Untimed = v.silence.ofElection(now.Term)
-		now.LeaderSince, now.LastQuorum, now.Quiet = at, time.Time{}, 0
+		now.LeaderSince = at
+		now.LastQuorum = time.Time{}
+		now.Quiet = 0
 		if v.transferred+1 != now.Term {
 			now.Quiet = electionTicks * v.follow
 		}

@@ -137,7 +137,8 @@ func (c *Console) secondFactorPage(w http.ResponseWriter, r *http.Request, u ui.
 		http.Redirect(w, r, "/account", http.StatusSeeOther)
 		return
 	}
-	if p.Health.Title = p.T("Remove your second factor"); !v.Removing {
+	p.Health.Title = p.T("Remove your second factor")
+	if !v.Removing {
 		p.Health.Title = p.T("Set up a second factor")
 		if v.Key = r.PostFormValue("key"); !credential.ValidKey(v.Key) { // after a wrong code, the app already has the key
 			v.Key = credential.NewKey()

@@ -109,7 +109,8 @@ func TestKeyboardAndUpdates(t *testing.T) {
 	tabTo := func(text string) {
 		t.Helper()
 		for range 30 {
-			if b.Keys(kb.Tab); b.Run(`document.activeElement.textContent`) == text {
+			b.Keys(kb.Tab)
+			if b.Run(`document.activeElement.textContent`) == text {
 				return
 			}
 		}

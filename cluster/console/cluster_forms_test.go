@@ -281,7 +281,8 @@ func TestFormsSendWhatTheirCommandsSay(t *testing.T) {
 			c, s := serve(t, f)
 			b := browser(t, c, s, "anna")
 			form, page := fillIn(t, b, s.URL, test.link, test.typed, "check")
-			if hasAll(t, page, test.command); strings.Contains(page, "HUSH") {
+			hasAll(t, page, test.command)
+			if strings.Contains(page, "HUSH") {
 				t.Errorf("the plan contains a secret:\n%s", page)
 			}
 			form.Set("step", "do")

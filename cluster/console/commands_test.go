@@ -176,7 +176,10 @@ type desk struct {
 // withEveryState adds what some forms and buttons need: VMs, a service and a node in each of their states.
 func withEveryState(s *apipb.StatusResponse) {
 	add := func(g *apipb.GroupInfo) {
-		g.Type, g.Owner, g.Volume, g.MemoryMib = cmp.Or(g.Type, "vm"), "WS08R2-S1", "Volume1", 1024
+		g.Type = cmp.Or(g.Type, "vm")
+		g.Owner = "WS08R2-S1"
+		g.Volume = "Volume1"
+		g.MemoryMib = 1024
 		s.Groups = append(s.Groups, g)
 	}
 	add(&apipb.GroupInfo{Name: "it's off", State: "offline"})

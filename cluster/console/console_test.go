@@ -305,7 +305,11 @@ func TestMoveHasCurveAndForecast(t *testing.T) {
 // TestWithoutQuorum checks that pages show the node's last known state and offer no actions.
 func TestWithoutQuorum(t *testing.T) {
 	f := &fake{}
-	f.change(func(s *apipb.StatusResponse) { s.Stale, s.Quorum.State, s.Quorum.Have = true, "lost", 1 })
+	f.change(func(s *apipb.StatusResponse) {
+		s.Stale = true
+		s.Quorum.State = "lost"
+		s.Quorum.Have = 1
+	})
 	c, s := serve(t, f)
 	b := browser(t, c, s, "anna")
 	for _, path := range []string{

@@ -146,9 +146,13 @@ func withSecondSite(s *apipb.StatusResponse) {
 
 // withPolicies adds a placement rule, a failover policy, and a database that can be upgraded.
 func withPolicies(s *apipb.StatusResponse) {
-	s.Cluster.Format, s.Cluster.FormatReachable, s.Profile = 15, 16, &apipb.Profile{Name: "normal", LeaseMs: 5000}
+	s.Cluster.Format = 15
+	s.Cluster.FormatReachable = 16
+	s.Profile = &apipb.Profile{Name: "normal", LeaseMs: 5000}
 	s.Rules = []*apipb.RuleInfo{{Name: "mail", Kind: "apart", Strict: true, Groups: []string{"vWS08-DC01", "vWS08-EX01"}}}
-	s.Volumes[0].Disk, s.Volumes[0].Path, s.Volumes[0].WarnAt = "Cluster Disk 2", "/ClusterStorage/Volume1", []uint32{80, 90, 95, 99}
+	s.Volumes[0].Disk = "Cluster Disk 2"
+	s.Volumes[0].Path = "/ClusterStorage/Volume1"
+	s.Volumes[0].WarnAt = []uint32{80, 90, 95, 99}
 	files := ui.GroupNamed(s, "Files")
 	files.Policy = &apipb.PolicyInfo{Priority: "medium", MaxFailovers: 1, FailoverPeriodMs: 21_600_000, Failback: "never"}
 	files.Resources = []*apipb.ResourceInfo{
@@ -174,7 +178,8 @@ func (f *fake) ReplicaTest(
 func (f *fake) BackupVerify(
 	ctx context.Context, r *connect.Request[apipb.BackupVerifyRequest], out *connect.ServerStream[apipb.BackupUpdate],
 ) error {
-	if f.keepRequest("BackupVerify", r.Msg); r.Msg.Point.Point == "endless" {
+	f.keepRequest("BackupVerify", r.Msg)
+	if r.Msg.Point.Point == "endless" {
 		<-ctx.Done()
 		return ctx.Err()
 	}

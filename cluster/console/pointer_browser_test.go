@@ -48,7 +48,9 @@ func bootWithTablet(t *testing.T, dir string) *vm.Machine {
 	spec := vm.Spec{Name: "dc", MemoryMiB: 256, CPUs: 1, DiskSize: 1 << 20, Hardware: vm.Hardware{NewDevices: true}}
 	s, err := vm.Create(t.Context(), dir, spec)
 	must(err)
-	s.Kernel, s.Initrd, s.Append = k.Image, filepath.Join(dir, "dc", "initrd"), "console=ttyS0 quiet"
+	s.Kernel = k.Image
+	s.Initrd = filepath.Join(dir, "dc", "initrd")
+	s.Append = "console=ttyS0 quiet"
 	must(k.Write(s.Initrd, minivm.Initrd{Modules: []string{"xhci_pci", "usbhid", "hid_generic"}, Script: pointerScript}))
 	host, err := vm.NewHost(vm.Options{RunDir: filepath.Join(dir, "run"), Accel: vm.AccelTCG})
 	must(err)

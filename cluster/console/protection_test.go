@@ -125,7 +125,8 @@ func (f *fake) BackupRestore(
 	ctx context.Context, r *connect.Request[apipb.BackupRestoreRequest], out *connect.ServerStream[apipb.BackupUpdate],
 ) error {
 	p := r.Msg.Point
-	if f.keepRequest("BackupRestore", r.Msg); r.Msg.AfterStop && f.busy.Load() {
+	f.keepRequest("BackupRestore", r.Msg)
+	if r.Msg.AfterStop && f.busy.Load() {
 		return connect.NewError(connect.CodeFailedPrecondition, errors.New("its storage move is in progress (task 17)"))
 	}
 	if !r.Msg.Check {

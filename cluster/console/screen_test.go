@@ -115,7 +115,9 @@ func hears(t *testing.T, ws *websocket.Conn) (text string, why websocket.CloseEr
 
 func TestBrowserIsJoinedToTheMachine(t *testing.T) {
 	c, s := serve(t, &fake{})
-	oleg, rita, eve := browser(t, c, s, "oleg"), browser(t, c, s, "rita"), browser(t, c, s, "eve")
+	oleg := browser(t, c, s, "oleg")
+	rita := browser(t, c, s, "rita")
+	eve := browser(t, c, s, "eve")
 	for name, test := range map[string]struct {
 		by      *http.Client
 		machine string

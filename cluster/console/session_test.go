@@ -188,7 +188,9 @@ func TestAllSessionsOfAUserAreEnded(t *testing.T) {
 		return c
 	}
 	c, s := serve(t, &fake{other: start()})
-	anna, oleg, rita := browser(t, c, s, "anna"), browser(t, c, s, "oleg"), browser(t, c, s, "rita")
+	anna := browser(t, c, s, "anna")
+	oleg := browser(t, c, s, "oleg")
+	rita := browser(t, c, s, "rita")
 	counts := func(b *http.Client) bool {
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.AddCookie(b.Jar.Cookies(&url.URL{Scheme: "https", Host: strings.TrimPrefix(s.URL, "https://")})[0])

@@ -114,7 +114,9 @@ func TestWizards(t *testing.T) {
 func TestWizardsRefuse(t *testing.T) {
 	f := &fake{}
 	c, s := serve(t, f)
-	anna, oleg, rita := browser(t, c, s, "anna"), browser(t, c, s, "oleg"), browser(t, c, s, "rita")
+	anna := browser(t, c, s, "anna")
+	oleg := browser(t, c, s, "oleg")
+	rita := browser(t, c, s, "rita")
 	machine := func(change string, value string) url.Values {
 		v := url.Values{
 			"do": {"machine"}, "step": {"check"}, "name": {"web1"}, "os": {"linux"}, "volume": {"Volume1"}, "memory": {"1 GiB"}, "cpus": {"2"},

@@ -43,13 +43,19 @@ func (l *Lease) Granted(sentAt, age, duration time.Duration) (until time.Duratio
 	}
 	end := sentAt - age + duration - duration/1e6*time.Duration(ppm)
 	if !l.granted || end > l.until {
-		l.until, l.span, l.granted = end, duration, true
+		l.until = end
+		l.span = duration
+		l.granted = true
 	}
 	return l.until, nil
 }
 
 // Inherit continues a lease that was granted to an earlier process of the node, on the same clock.
-func (l *Lease) Inherit(until, span time.Duration) { l.until, l.span, l.granted = until, span, true }
+func (l *Lease) Inherit(until, span time.Duration) {
+	l.until = until
+	l.span = span
+	l.granted = true
+}
 
 // Valid reports whether the node may still write at the time now.
 func (l *Lease) Valid(now time.Duration) bool { return l.granted && now < l.until }
@@ -63,7 +69,11 @@ func (l *Lease) Remaining(now time.Duration) time.Duration {
 }
 
 // Revoke ends a lease that was lost or released. Only the response to a later request can start a new lease.
-func (l *Lease) Revoke() { l.until, l.span, l.granted = 0, 0, false }
+func (l *Lease) Revoke() {
+	l.until = 0
+	l.span = 0
+	l.granted = false
+}
 
 // Span is the length of the present lease, or 0 if there is none.
 func (l *Lease) Span() time.Duration { return l.span }

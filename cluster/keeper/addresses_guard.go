@@ -230,7 +230,10 @@ func (k *Keeper) flushTakenLocked() {
 		case t.more == 0:
 			delete(k.taken, what)
 		default:
-			t.id, t.at, t.times, t.more = rand.Uint64()|1, now, t.more, 0
+			t.id = rand.Uint64() | 1
+			t.at = now
+			t.times = t.more
+			t.more = 0
 			log := k.log.With(zap.Stringer("address", what.addr), zap.Uint64("times", t.times))
 			if what.lost {
 				log.Warn("another program removed an address of the cluster, and it cannot be restored", zap.Error(errors.New(t.why)))

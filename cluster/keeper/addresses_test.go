@@ -238,8 +238,10 @@ func TestNodedRemovesAddressesOfItsPredecessor(t *testing.T) {
 	dir := t.TempDir()
 	p := &fakeAddresses{has: map[netip.Addr]bool{held: true}}
 	o := DefaultOptions("s1", zap.NewNop())
-	o.StateDir, o.RunDir, o.StorageDir, o.Listen = filepath.Join(dir, "state"), filepath.Join(dir, "run"),
-		filepath.Join(dir, "storage"), "127.0.0.1:0"
+	o.StateDir = filepath.Join(dir, "state")
+	o.RunDir = filepath.Join(dir, "run")
+	o.StorageDir = filepath.Join(dir, "storage")
+	o.Listen = "127.0.0.1:0"
 	o.Kill, o.wire = func() int { return 0 }, p
 	must(t, os.MkdirAll(o.RunDir, 0o755))
 	must(t, os.WriteFile(filepath.Join(o.RunDir, heldFile), []byte(`["192.0.2.200"]`), 0o600))

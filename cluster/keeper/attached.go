@@ -156,7 +156,11 @@ func (a *attached) coordinate(ctx context.Context, m *keeperpb.CoordinateRequest
 		return fmt.Errorf("volume %q: %w", a.name, disk.ErrFenced)
 	}
 	tenure, resign := context.WithCancel(context.Background())
-	a.coord, a.epoch, a.fault, a.unsettled, a.resign = c, epoch, "", false, resign
+	a.coord = c
+	a.epoch = epoch
+	a.fault = ""
+	a.unsettled = false
+	a.resign = resign
 	a.watched.Go(func() { a.watch(tenure, c, epoch) })
 	return nil
 }

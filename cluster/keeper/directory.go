@@ -111,8 +111,11 @@ func (k *Keeper) probeDirectory(ctx context.Context, s *directoryVolume) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.fault = err; err == nil {
-		s.seen, s.size, s.free = k.o.Clock(), size, free
+	s.fault = err
+	if err == nil {
+		s.seen = k.o.Clock()
+		s.size = size
+		s.free = free
 	}
 	return err
 }

@@ -73,7 +73,8 @@ func TestNoWriteIsStartedPastTheGate(t *testing.T) {
 	} {
 		r := newStartRig(t)
 		must(t, r.answer(t, nil))
-		if forbid(r); r.startWrite() {
+		forbid(r)
+		if r.startWrite() {
 			t.Errorf("%s: a write was started", what)
 		}
 	}
@@ -83,14 +84,16 @@ func TestStartedWriteFailsLikeAnyOther(t *testing.T) {
 	r := newStartRig(t)
 	must(t, r.answer(t, &disk.AttentionError{ASC: 0x29}))
 	got := make([]byte, 512)
-	if must(t, r.ReadAt(background, got, 0)); !bytes.Equal(got, ones) {
+	must(t, r.ReadAt(background, got, 0))
+	if !bytes.Equal(got, ones) {
 		t.Error("a write was not repeated after a unit attention")
 	}
 
 	if err := r.answer(t, disk.ErrPathLost); !errors.Is(err, disk.ErrPathLost) || !r.path.Lost() || r.drained() {
 		t.Fatalf("write without a path = %v, path lost = %v; want ErrPathLost, true and the gate not drained", err, r.path.Lost())
 	}
-	if must(t, r.WriteAt(background, ones, 0)); r.mem.Resets() != 1 {
+	must(t, r.WriteAt(background, ones, 0))
+	if r.mem.Resets() != 1 {
 		t.Errorf("resets before the next write = %d, want 1", r.mem.Resets())
 	}
 

@@ -32,7 +32,9 @@ func (k *Keeper) renew(ctx context.Context) {
 	asking := make(chan struct{}, maxRenewals)
 	for {
 		k.mu.Lock()
-		conf, id, changed := k.conf, k.id, k.changed
+		conf := k.conf
+		id := k.id
+		changed := k.changed
 		want := conf != nil && id != nil && (k.state == waiting || k.state == active)
 		k.mu.Unlock()
 		if !want {

@@ -49,8 +49,10 @@ func nodedMain(dir string) int {
 		return 1
 	}
 	o := DefaultOptions("s1", log)
-	o.StateDir, o.RunDir, o.StorageDir, o.Listen = filepath.Join(dir, "state"), filepath.Join(dir, "run"),
-		filepath.Join(dir, "storage"), "127.0.0.1:0"
+	o.StateDir = filepath.Join(dir, "state")
+	o.RunDir = filepath.Join(dir, "run")
+	o.StorageDir = filepath.Join(dir, "storage")
+	o.Listen = "127.0.0.1:0"
 	o.OpenLUN = openKeptLUN
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()

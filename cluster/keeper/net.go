@@ -182,7 +182,10 @@ func (k *Keeper) dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, fmt.Errorf("coordinator %q: %w", addr, err)
 	}
 	k.mu.Lock()
-	id, conf, run, stopping := k.id, k.conf, k.ctx, k.stopping
+	id := k.id
+	conf := k.conf
+	run := k.ctx
+	stopping := k.stopping
 	k.mu.Unlock()
 	if conf == nil || id == nil {
 		return nil, errors.New("this node is not in a cluster")
@@ -236,7 +239,8 @@ func (k *Keeper) unmountStaleLocked() {
 	for _, m := range mounts {
 		path := m.Point
 		name := filepath.Base(path)
-		switch a := k.volumes[name]; filepath.Dir(path) {
+		a := k.volumes[name]
+		switch filepath.Dir(path) {
 		case filepath.Clean(k.o.StorageDir):
 			if a != nil && a.path == path {
 				continue

@@ -58,7 +58,9 @@ type leader struct {
 
 func (l *leader) Renew(ctx context.Context, r *connect.Request[keeperpb.RenewRequest]) (*connect.Response[keeperpb.RenewResponse], error) {
 	l.mu.Lock()
-	silent, refused, addrs := l.silent[r.Msg.NodeId], l.refused[r.Msg.NodeId], l.addrs
+	silent := l.silent[r.Msg.NodeId]
+	refused := l.refused[r.Msg.NodeId]
+	addrs := l.addrs
 	l.asked[r.Msg.NodeId]++
 	l.mu.Unlock()
 	if silent {
@@ -169,7 +171,9 @@ func (r *rig) start(node, epoch uint64) *testNode {
 	r.identity(node)
 	dir := filepath.Join(r.base, fmt.Sprint(node))
 	o := DefaultOptions(fmt.Sprintf("s%d", node), zaptest.NewLogger(r.t, zaptest.Level(zap.InfoLevel)).Named(fmt.Sprint(node)))
-	o.StateDir, o.RunDir, o.StorageDir = filepath.Join(dir, "state"), filepath.Join(dir, "run"), filepath.Join(dir, "storage")
+	o.StateDir = filepath.Join(dir, "state")
+	o.RunDir = filepath.Join(dir, "run")
+	o.StorageDir = filepath.Join(dir, "storage")
 	o.Listen = "127.0.0.1:0"
 	o.InitiatorName += r.suffix
 	if r.url == "" && r.urls == nil {

@@ -61,7 +61,10 @@ func (k *Keeper) configure(c config) error {
 	old := k.conf
 	same := old != nil && old.ClusterID == c.ClusterID && old.NodeID == c.NodeID
 	if same {
-		c.FencedEpoch, c.LUNs, c.Released, c.Members = old.FencedEpoch, old.LUNs, old.Released, old.Members
+		c.FencedEpoch = old.FencedEpoch
+		c.LUNs = old.LUNs
+		c.Released = old.Released
+		c.Members = old.Members
 		if c.NodeEpoch < old.NodeEpoch {
 			return rpcerr.Refusedf("epoch %d of this node is over: it is at epoch %d", c.NodeEpoch, old.NodeEpoch)
 		}
@@ -248,8 +251,12 @@ func (k *Keeper) status() *keeperpb.StatusResponse {
 		},
 	}
 	if k.conf != nil {
-		r.NodeId, r.NodeEpoch, r.LeasePeers = k.conf.NodeID, k.conf.NodeEpoch, k.conf.LeasePeers
-		r.LeaseMs, r.HeartbeatMs, r.RefusesLargeVolumes = k.conf.Lease, k.conf.Heartbeat, !k.conf.LargeVolumes
+		r.NodeId = k.conf.NodeID
+		r.NodeEpoch = k.conf.NodeEpoch
+		r.LeasePeers = k.conf.LeasePeers
+		r.LeaseMs = k.conf.Lease
+		r.HeartbeatMs = k.conf.Heartbeat
+		r.RefusesLargeVolumes = !k.conf.LargeVolumes
 	}
 	volumes := make([]*attached, 0, len(k.volumes))
 	for _, a := range k.volumes {
@@ -304,7 +311,10 @@ func (a *attached) status() *keeperpb.VolumeStatus {
 		return v
 	}
 	cs := c.Status()
-	v.Coordinator, v.Size, v.Used, v.Free = true, cs.Usage.Size, cs.Usage.Used, cs.Usage.Free
+	v.Coordinator = true
+	v.Size = cs.Usage.Size
+	v.Used = cs.Usage.Used
+	v.Free = cs.Usage.Free
 	v.Unmap = unmapStatusOf(cs.Unmap)
 	for _, n := range slices.Sorted(maps.Keys(silence)) {
 		if at, holds := cs.Holders[n]; !holds || at != owedAt[n] {

@@ -75,7 +75,9 @@ type workloads struct {
 
 // guardedNode returns a node with a fake watchdog and adjustable workloads.
 func guardedNode(t *testing.T) (r *rig, n *testNode, d *dog, has *workloads) {
-	r, d, has = newRig(t), &dog{}, &workloads{}
+	r = newRig(t)
+	d = &dog{}
+	has = &workloads{}
 	r.services = &has.services
 	r.adjust = func(o *Options) {
 		o.Watchdog, o.OpenWatchdog = "/dev/watchdog", func(string) (Watchdog, error) { return d, nil }

@@ -85,7 +85,9 @@ func (a *attached) takeOver(ctx context.Context, other *keeperpb.Session) error 
 		return fmt.Errorf("volume %q: the session is this node's own", a.name)
 	}
 	own := proto.CloneOf(a.lun)
-	own.Url, own.InitiatorName, own.OnePortal = other.Url, other.InitiatorName, true
+	own.Url = other.Url
+	own.InitiatorName = other.InitiatorName
+	own.OnePortal = true
 	lun, err := a.open(ctx, own, volumePurpose)
 	if err != nil {
 		return fmt.Errorf("volume %q: take over the session of %s at %s: %w", a.name, other.InitiatorName, other.Url, err)

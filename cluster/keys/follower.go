@@ -142,7 +142,8 @@ func updateInputs(db *replica.Database, b *syncInputs, leads bool) (changed bool
 		for _, id := range now.signers {
 			now.signs = append(now.signs, s.Nodes[id].Facts.GetTrust().GetSigns())
 		}
-		if now.trust = b.trust; !proto.Equal(b.trust, s.GetCluster().GetTrust()) {
+		now.trust = b.trust
+		if !proto.Equal(b.trust, s.GetCluster().GetTrust()) {
 			now.trust, changed = proto.CloneOf(s.GetCluster().GetTrust()), true
 		}
 	})

@@ -116,7 +116,8 @@ func (m *Member) DiscardAnnexed(old vm.Place) error {
 		if id == "" && err == nil {
 			err = os.Remove(d.Path)
 		}
-		if vm.PruneAnnex(d.Path); err != nil {
+		vm.PruneAnnex(d.Path)
+		if err != nil {
 			errs = append(errs, catalog.DiskNotRemoved.Err(d.Path, err))
 		}
 	}

@@ -23,11 +23,13 @@ func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Chan
 	case *apipb.VmChangeRequest_AddDisk:
 		d := k.AddDisk
 		c := changes.AddDisk{Path: d.Path, Format: d.Format, Size: d.Size, Bus: d.Bus, MaxIOPS: d.MaxIops, MaxThroughput: d.MaxThroughput}
-		if c.NoBackup = d.NoBackup; d.Volume != "" && d.Path != "" {
+		c.NoBackup = d.NoBackup
+		if d.Volume != "" && d.Path != "" {
 			return nil, rpcerr.Invalid(catalog.FileWithVolume.Err(d.Path))
 		}
 		on := cmp.Or(d.Volume, m.VolumeOf(d.Path), volume)
-		if c.Volume = d.Volume; on != volume {
+		c.Volume = d.Volume
+		if on != volume {
 			if err := m.checkDiskVolume(on); err != nil {
 				return nil, err
 			}

@@ -96,7 +96,8 @@ func (m *Member) ListCheckpoints(ctx context.Context, name string, askOwner bool
 		}
 	}
 	measured := make(chan overlay.Usage, 1)
-	if folder := m.HomeOf(name); err == nil && len(g.Checkpoints.GetList()) > 0 {
+	folder := m.HomeOf(name)
+	if err == nil && len(g.Checkpoints.GetList()) > 0 {
 		_ = inFolder(ctx, func(context.Context) error { u, err := overlay.Measure(folder); measured <- u; return err })
 	}
 	var used overlay.Usage

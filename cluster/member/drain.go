@@ -51,7 +51,9 @@ func (m *Member) AskMovers(ctx context.Context, from uint64, plan []*apipb.Drain
 			}
 			if len(faults) > 0 {
 				why := message.Join(faults, "; ")
-				l.How, l.Why, l.CodedWhy, l.To = cluster.LeaveNot, why.String(), messagepb.Of(why), ""
+				l.How = cluster.LeaveNot
+				l.Why, l.CodedWhy = why.String(), messagepb.Of(why)
+				l.To = ""
 			}
 		})
 	}

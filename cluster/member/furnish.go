@@ -30,7 +30,9 @@ func (m *Member) setUpStorage(ctx context.Context, r *apipb.CreateRequest, tell 
 	if err := m.newDisks(ctx, r, tell); err != nil {
 		return err
 	}
-	mode, disk, why := r.Quorum, r.Witness, catalog.RequestedByAdministrator.With()
+	mode := r.Quorum
+	disk := r.Witness
+	why := catalog.RequestedByAdministrator.With()
 	switch {
 	case mode == "" && r.Share != "":
 		mode = string(quorum.NodeAndShareMajority)
@@ -39,7 +41,9 @@ func (m *Member) setUpStorage(ctx context.Context, r *apipb.CreateRequest, tell 
 	case mode == "":
 		var c quorum.Choice
 		m.DB.View(func(s *pb.State) { c = quorum.Choose(len(s.Nodes), witnessCandidates(s)) })
-		mode, why, disk = string(c.Mode), c.CodedWhy.Or(c.Why), c.Witness
+		mode = string(c.Mode)
+		why = c.CodedWhy.Or(c.Why)
+		disk = c.Witness
 		if disk == "" {
 			m.explainMissingWitness(ctx, tell)
 		}
@@ -94,7 +98,9 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 	if err != nil {
 		return nil, nil, err
 	}
-	found, holds, skipped := seen.disks, seen.holds, seen.skipped
+	found := seen.disks
+	holds := seen.holds
+	skipped = seen.skipped
 	ids := make([]string, 0, len(found))
 	for id := range found {
 		ids = append(ids, id)

@@ -92,7 +92,9 @@ func (m *Member) Check(ctx context.Context, mc agent.Machine, to uint64, res *ap
 	if err != nil {
 		return err
 	}
-	res.Network, res.Carriage, res.Rate = way.Network, c.String(), seen.Link
+	res.Network = way.Network
+	res.Carriage = c.String()
+	res.Rate = seen.Link
 	if why != "" {
 		res.Carriage += " (" + why + ")"
 	}

@@ -86,7 +86,9 @@ func (m *Member) failoversSet(r *apipb.GroupSetRequest, p *pb.GroupPolicy) {
 	}
 	m.DB.View(func(s *pb.State) {
 		was := s.Groups[r.Name].GetPolicy()
-		p.MaxFailovers, p.FailoverPeriodMs, p.NoFailoverLimit = was.GetMaxFailovers(), was.GetFailoverPeriodMs(), was.GetNoFailoverLimit()
+		p.MaxFailovers = was.GetMaxFailovers()
+		p.FailoverPeriodMs = was.GetFailoverPeriodMs()
+		p.NoFailoverLimit = was.GetNoFailoverLimit()
 	})
 	if r.MaxFailovers != nil {
 		p.MaxFailovers, p.NoFailoverLimit = *r.MaxFailovers, *r.MaxFailovers == 0

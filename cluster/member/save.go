@@ -44,7 +44,10 @@ func (m *Member) SuitsOff(ctx context.Context, name string, to uint64) error {
 	var by *pb.SavedBy
 	m.DB.View(func(s *pb.State) {
 		g := s.Groups[name]
-		volume, folder, there, by = g.GetVolume(), g.GetFolder(), cluster.NodeName(s, to), g.GetSaved().GetBy()
+		volume = g.GetVolume()
+		folder = g.GetFolder()
+		there = cluster.NodeName(s, to)
+		by = g.GetSaved().GetBy()
 	})
 	var bad []string
 	var err error
@@ -78,8 +81,12 @@ func (m *Member) missingForStart(ctx context.Context, s vm.Settings, volume stri
 	if err != nil {
 		return nil, err
 	}
-	by.Node, by.Kvm, by.CpuVendor, by.CpuFamily, by.CpuModelNumber, by.QemuVersion = f.Name, f.Kvm, f.CpuVendor, f.CpuFamily,
-		f.CpuModelNumber, f.QemuVersion
+	by.Node = f.Name
+	by.Kvm = f.Kvm
+	by.CpuVendor = f.CpuVendor
+	by.CpuFamily = f.CpuFamily
+	by.CpuModelNumber = f.CpuModelNumber
+	by.QemuVersion = f.QemuVersion
 	return m.Unsuited(ctx, s.Name, volume, by, to)
 }
 

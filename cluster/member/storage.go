@@ -38,7 +38,8 @@ func (m *Member) FollowStorageMove(ctx context.Context, name string, move uint64
 	for {
 		up, err := m.storageUpdate(ctx, name, move)
 		if err != nil {
-			if m.DB.View(func(s *pb.State) { up = endedStorageMove(s, name, move, last) }); up == nil {
+			m.DB.View(func(s *pb.State) { up = endedStorageMove(s, name, move, last) })
+			if up == nil {
 				return err
 			}
 		}
@@ -80,7 +81,8 @@ func (m *Member) storageUpdate(ctx context.Context, name string, move uint64) (u
 		up = &apipb.StorageUpdate{Name: name, From: mv.From, To: mv.To, Moved: mv.Moved, Reason: mv.Reason}
 		switch mv.Step {
 		case pb.StorageStep_STORAGE_STEP_COPYING:
-			if up.Phase = "waiting"; mv.Begun {
+			up.Phase = "waiting"
+			if mv.Begun {
 				up.Phase = "copying"
 			}
 		case pb.StorageStep_STORAGE_STEP_CLEANING:

@@ -75,7 +75,8 @@ func (m *Member) CodedListTrash(ctx context.Context, only string) (all []Trashed
 		}
 		ctx, cancel := context.WithTimeout(ctx, trashTimeout)
 		entries, err := agent.Awaited(ctx, m.Bin(volume).List)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			unreadable = append(unreadable, catalog.VolumeWithCause.With(volume, message.OfError(err)))
 		}
 		for _, e := range entries {

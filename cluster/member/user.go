@@ -61,7 +61,9 @@ func (m *Member) certifyUser(ctx context.Context, csr []byte, add *pb.Administra
 		return nil, err
 	}
 	hash := sha256.Sum256(cert.Raw)
-	a.Certificate, a.Authority, a.UntilMs = hash[:], signed.Authority, cert.NotAfter.UnixMilli()
+	a.Certificate = hash[:]
+	a.Authority = signed.Authority
+	a.UntilMs = cert.NotAfter.UnixMilli()
 	_, err = m.Propose(ctx, &pb.Command{Kind: &pb.Command_AdministratorAdd{AdministratorAdd: add}})
 	return signed.Certificate, err
 }

@@ -16,11 +16,19 @@ func (m *Member) watchSet(r *apipb.GroupSetRequest, set *pb.GroupPolicySet) erro
 	var w pb.Watch
 	m.DB.View(func(s *pb.State) {
 		was := s.Groups[r.Name].GetPolicy().GetWatch()
-		w.Agent, w.Disk, w.Qemu, w.Service = was.GetAgent(), was.GetDisk(), was.GetQemu(), was.GetService()
-		w.AfterMs, w.Act, w.MaxActs, w.PeriodMs = was.GetAfterMs(), was.GetAct(), was.GetMaxActs(), was.GetPeriodMs()
+		w.Agent = was.GetAgent()
+		w.Disk = was.GetDisk()
+		w.Qemu = was.GetQemu()
+		w.Service = was.GetService()
+		w.AfterMs = was.GetAfterMs()
+		w.Act = was.GetAct()
+		w.MaxActs = was.GetMaxActs()
+		w.PeriodMs = was.GetPeriodMs()
 	})
 	if r.Watch != nil {
-		w.Agent, w.Disk, w.Qemu = false, false, false
+		w.Agent = false
+		w.Disk = false
+		w.Qemu = false
 		for _, what := range r.Watch.Names {
 			switch what {
 			case answer.WatchAgent:

@@ -99,7 +99,9 @@ func Start(o Options) (*Gossip, error) {
 	}
 	g := &Gossip{states: map[string]State{}}
 	c := memberlist.DefaultLANConfig()
-	c.Name, c.BindAddr, c.BindPort = o.Name, bindAll(o.Advertise), o.Port
+	c.Name = o.Name
+	c.BindAddr = bindAll(o.Advertise)
+	c.BindPort = o.Port
 	c.AdvertiseAddr, c.AdvertisePort = o.Advertise, o.Port
 	ring, err := memberlist.NewKeyring(nil, o.Key)
 	if err != nil {

@@ -21,7 +21,8 @@ func TestSigningInWithABrowser(t *testing.T) {
 	b := chromium.Start(t, chromium.Options{Hosts: []string{"127.0.0.1", "localhost"}})
 	axe, _ := os.ReadFile("../console/web/node_modules/axe-core/axe.min.js") // `make check` installs it
 	look := func(name string) {
-		if b.Shots("account-" + name); axe != nil {
+		b.Shots("account-" + name)
+		if axe != nil {
 			b.Accessible(axe)
 		}
 	}

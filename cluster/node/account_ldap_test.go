@@ -132,7 +132,9 @@ func TestActiveDirectoryWithServer(t *testing.T) {
 	dc.addDomainGroup("VM Operators", "carl")
 	a.wantRefusal(signin.ErrNoRole, directoryPassword, "carl")
 
-	dora, emil, file := a.signedIn("dora", directoryPassword), a.signedIn("emil", directoryPassword), a.mustLogin("dora", directoryPassword)
+	dora := a.signedIn("dora", directoryPassword)
+	emil := a.signedIn("emil", directoryPassword)
+	file := a.mustLogin("dora", directoryPassword)
 	must(t, note(t, file, "x"))
 	boris := a.signedIn("борис", directoryPassword)
 	dc.replace(inDomain("dora"), "userAccountControl", "514")
@@ -156,7 +158,8 @@ func TestActiveDirectoryWithServer(t *testing.T) {
 	if !domainAnna.isSignedIn() {
 		t.Error("a short outage of the directory has ended a session")
 	}
-	if must(t, a.grant("hq", "web (team)", "none:web")); domainAnna.isSignedIn() {
+	must(t, a.grant("hq", "web (team)", "none:web"))
+	if domainAnna.isSignedIn() {
 		t.Error("the session is still valid after its group has lost a role")
 	}
 }

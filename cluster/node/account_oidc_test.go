@@ -142,7 +142,8 @@ func TestOpenIDConnect(t *testing.T) {
 		{map[string]any{"sub": "2", "preferred_username": "ben", "access": nil}, "no role"},
 	} {
 		p.change(c.claims)
-		if other.open(other.atProvider()).sees(c.want); other.isSignedIn() {
+		other.open(other.atProvider()).sees(c.want)
+		if other.isSignedIn() {
 			t.Fatalf("an ID token with %v has signed a user in", c.claims)
 		}
 	}
@@ -151,7 +152,8 @@ func TestOpenIDConnect(t *testing.T) {
 
 	p.change(map[string]any{"access": nil})
 	again := a.visit()
-	if again.open(again.atProvider()).sees("no role"); v.isSignedIn() {
+	again.open(again.atProvider()).sees("no role")
+	if v.isSignedIn() {
 		t.Error("a session remains after the provider has reported that its user has no role")
 	}
 	p.change(nil)

@@ -153,7 +153,8 @@ func (g *glewlwyd) call(as *http.Client, method, path string, body object) {
 	res, err := as.Do(request)
 	must(g.t, err)
 	defer res.Body.Close()
-	if answer, _ := io.ReadAll(res.Body); res.StatusCode != http.StatusOK {
+	answer, _ := io.ReadAll(res.Body)
+	if res.StatusCode != http.StatusOK {
 		g.t.Fatalf("%s %s = %s %s, want 200", method, path, res.Status, answer)
 	}
 }

@@ -77,7 +77,9 @@ func (s *directoryServer) run(administrator string, command ...string) {
 	must(s.t, err)
 	defer log.Close()
 	server := exec.Command(command[0], command[1:]...)
-	server.Stdout, server.Stderr, server.SysProcAttr = log, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	server.Stdout = log
+	server.Stderr = log
+	server.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	must(s.t, server.Start())
 	s.stop = sync.OnceFunc(func() {
 		_ = server.Process.Kill()

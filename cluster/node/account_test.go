@@ -226,7 +226,9 @@ func TestLocalUserSignsInAndChangesThePassword(t *testing.T) {
 		a.visit().post("/signin", "user", wrong[0], "password", wrong[1]).sees("The name or the password is wrong")
 	}
 	decomposed := strings.Replace(testPassword, "é", "e\u0301", 1)
-	here, elsewhere, file := a.signedIn(" анна ", decomposed), a.signedIn(`.\АННА`, testPassword), a.mustLogin("анна", testPassword)
+	here := a.signedIn(" анна ", decomposed)
+	elsewhere := a.signedIn(`.\АННА`, testPassword)
+	file := a.mustLogin("анна", testPassword)
 	here.open("/account").sees("operator for the tag web").sees(a.current().id.IssuerFingerprint())
 	here.open("/users").sees("Your role does not allow this")
 	change := func(current, again string) *visitor {
@@ -328,7 +330,8 @@ func TestAdministratorManagesUsersInTheConsole(t *testing.T) {
 	ben := a.signedIn("ben", testPassword)
 	do("user-roles", "name", "ben", "role", "operator", "admin_tags", "web\nmy shop").sees("was changed")
 	ben.open("/account").sees("operator")
-	if do("user-roles", "name", "ben", "role", "none", "reader_tags", "web").sees("was changed"); ben.isSignedIn() {
+	do("user-roles", "name", "ben", "role", "none", "reader_tags", "web").sees("was changed")
+	if ben.isSignedIn() {
 		t.Error("ben is still signed in after losing rights")
 	}
 	do("user-password", "name", "ben", "password", "another password", "again", "another password").sees("was changed")
@@ -341,7 +344,8 @@ func TestAdministratorManagesUsersInTheConsole(t *testing.T) {
 	ben = a.signedIn("ben", "another password")
 	do("user-remove", "name", "anna").sees("last local administrator")
 	do("user-remove", "name", "ben").sees("was removed")
-	if a.addUser("ben", "admin"); ben.isSignedIn() {
+	a.addUser("ben", "admin")
+	if ben.isSignedIn() {
 		t.Error("the session of a removed user is valid for a new user with the name")
 	}
 	v.open("/users").sees("carl").sees("password only")
@@ -409,7 +413,8 @@ func TestStrangersCannotLockUsersOut(t *testing.T) {
 		})
 		guesses.Go(func() { _ = try(fmt.Sprint("user", i), "", "203.0.113.1", "") })
 	}
-	if guesses.Wait(); checked.Load() != 10 {
+	guesses.Wait()
+	if checked.Load() != 10 {
 		t.Errorf("%d concurrent guesses for one user were checked, want 10", checked.Load())
 	}
 	for _, c := range []struct {

@@ -49,7 +49,8 @@ func (m *part) startGossip() {
 		Name: m.id.NodeName, Advertise: own, Port: m.n.opt.GossipPort, Key: m.id.Gossip(),
 		Addresses: m.gossipAddresses, Admit: m.admitGossipPeer, Log: m.log.Named("gossip"),
 	})
-	if m.agent.ReportAttempt("to start gossip", err); err != nil {
+	m.agent.ReportAttempt("to start gossip", err)
+	if err != nil {
 		return
 	}
 	m.gossip.Store(g)

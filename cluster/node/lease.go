@@ -52,7 +52,9 @@ func (l *leases) Renew(ctx context.Context, r *connect.Request[keeperpb.RenewReq
 	ctx, cancel := context.WithTimeout(ctx, p.LeaseBeat)
 	defer cancel()
 	for {
-		changed, st, leader := l.m.raft.Changed(), l.m.leaderStatus(), l.m.LeaderNode()
+		changed := l.m.raft.Changed()
+		st := l.m.leaderStatus()
+		leader := l.m.LeaderNode()
 		res := l.decideRenewal(st, leader, r.Msg)
 		if res.Granted || ctx.Err() != nil || !p.HoldsRenewal(time.Now(), leadership(st), l.m.transport.Heard()[leader]) {
 			return connect.NewResponse(res), nil

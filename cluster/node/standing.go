@@ -160,7 +160,8 @@ func (n *Node) rejoin() {
 			return
 		}
 		n.mu.Lock()
-		if n.fault = fmt.Errorf("this node does not take part in its cluster: %w", err); isDiskFault(err) {
+		n.fault = fmt.Errorf("this node does not take part in its cluster: %w", err)
+		if isDiskFault(err) {
 			n.fault = n.logFault(err)
 		}
 		n.mu.Unlock()

@@ -189,7 +189,10 @@ func Info(s *pb.State, t *pb.NotifyTarget) *apipb.NotifyInfo {
 		if m.Tls {
 			scheme = "smtps://"
 		}
-		out.Mail, out.From, out.User, out.Server = m.To, m.From, m.User, scheme+net.JoinHostPort(m.Host, strconv.FormatUint(uint64(m.Port), 10))
+		out.Mail = m.To
+		out.From = m.From
+		out.User = m.User
+		out.Server = scheme + net.JoinHostPort(m.Host, strconv.FormatUint(uint64(m.Port), 10))
 		return out
 	}
 	if u, err := url.Parse(t.Webhook); err == nil {

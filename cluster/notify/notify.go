@@ -78,7 +78,9 @@ func Next(s *pb.State, t *pb.NotifyTarget, now int64) Step {
 			continue
 		}
 		if r := matchingRepeat(p.Repeats, e); r != nil {
-			r.Count, r.Last, counted = r.Count+1, e, true
+			r.Count = r.Count + 1
+			r.Last = e
+			counted = true
 			continue
 		}
 		if len(p.Repeats) < maxRepeats {
@@ -106,7 +108,9 @@ func dueSummary(s *pb.State, t *pb.NotifyTarget, p *pb.NotifyProgress, now int64
 	for _, r := range p.Repeats {
 		if over(r) {
 			m := newMessage(s, t, r.Last, r.Count, 0)
-			r.Count, r.Last, r.SinceMs = 0, nil, now
+			r.Count = 0
+			r.Last = nil
+			r.SinceMs = now
 			return Step{Message: m, Progress: p}, true
 		}
 	}

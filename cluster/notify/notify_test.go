@@ -175,7 +175,9 @@ func TestEveryEventArrivesWhateverCrashes(t *testing.T) {
 
 func TestMailGetsTheDailyReportWhateverItsSeverity(t *testing.T) {
 	report := &pb.Event{Level: cluster.Info, Kind: cluster.ReportKind, Text: "1 made", Details: "Backed up (1):\n  sql\x1b[2J\n"}
-	hook, mail, narrow := target(cluster.Error), target(cluster.Error), target(cluster.Error, "node-*")
+	hook := target(cluster.Error)
+	mail := target(cluster.Error)
+	narrow := target(cluster.Error, "node-*")
 	mail.Mail, narrow.Mail = &pb.Mail{}, &pb.Mail{}
 	if Wants(hook, report) || Wants(narrow, report) {
 		t.Error("a webhook for errors, or an address for other kinds, gets the report")

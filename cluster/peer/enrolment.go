@@ -60,7 +60,9 @@ func (e *Enrolment) Reopen() error {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.joined, e.secret, e.key = "", secret, e.load()
+	e.joined = ""
+	e.secret = secret
+	e.key = e.load()
 	return nil
 }
 

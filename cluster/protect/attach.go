@@ -152,7 +152,8 @@ func (a attachment) run(ctx context.Context, limit time.Duration, attached chan<
 	release()
 	defer done()
 	why := catalog.NotAllAttached.With()
-	if a.res.Task = id; err == nil {
+	a.res.Task = id
+	if err == nil {
 		record(ctx, a.m, notes.Command(name, catalog.BackupAttached.With(name, message.ListOf(a.res.Disks, ", "), a.ID, a.Machine)))
 		close(attached)
 		why = a.await(ctx, limit, reset)
@@ -169,7 +170,8 @@ func (a attachment) run(ctx context.Context, limit time.Duration, attached chan<
 func (a attachment) await(ctx context.Context, limit time.Duration, reset <-chan qmp.Event) (why message.Text) {
 	for over := time.After(limit); ; {
 		changed := a.m.DB.Next()
-		if a.m.DB.View(func(s *pb.State) { why = cluster.CodedInterruptsAttachment(s, a.res.Machine) }); !why.IsZero() {
+		a.m.DB.View(func(s *pb.State) { why = cluster.CodedInterruptsAttachment(s, a.res.Machine) })
+		if !why.IsZero() {
 			return catalog.NeededBy.With(why)
 		}
 		select {

@@ -79,13 +79,16 @@ func (h *Handlers) BackupJobs(
 	for _, id := range r.Msg.Ids {
 		wanted[id] = true
 	}
-	res, running, nodes := &apipb.BackupJobsResponse{}, map[uint64]*apipb.BackupJobInfo{}, map[uint64]bool{}
+	res := &apipb.BackupJobsResponse{}
+	running := map[uint64]*apipb.BackupJobInfo{}
+	nodes := map[uint64]bool{}
 	m.DB.View(func(s *pb.State) {
 		for _, j := range answer.BackupJobs(s, time.Now()) {
 			if r.Msg.Machine != "" && j.Machine != r.Msg.Machine || len(wanted) > 0 && !wanted[j.Id] {
 				continue
 			}
-			if res.Jobs = append(res.Jobs, j); j.State == "running" {
+			res.Jobs = append(res.Jobs, j)
+			if j.State == "running" {
 				running[j.Id], nodes[s.Groups[j.Machine].Owner] = j, true
 			}
 		}
@@ -97,7 +100,9 @@ func (h *Handlers) BackupJobs(
 			for _, p := range progressOf(ctx, m, node) {
 				mu.Lock()
 				if j := running[p.Id]; j != nil {
-					j.Read, j.Total, j.Stored = p.Read, p.Total, p.Stored
+					j.Read = p.Read
+					j.Total = p.Total
+					j.Stored = p.Stored
 				}
 				mu.Unlock()
 			}

@@ -82,7 +82,9 @@ func PointsFor(
 ) func(*apipb.BackupPointInfo) bool {
 	targets, _ := targetsNamed(m, "") // it fails only if there is none
 	points, _ := pointsOf(ctx, m, targets, machine)
-	last, uuids, earlier := lastOfTenures(points), map[string]string{}, map[tenureKey]bool{}
+	last := lastOfTenures(points)
+	uuids := map[string]string{}
+	earlier := map[tenureKey]bool{}
 	allowed := map[[3]string]bool{} // by target, directory and ID
 	for _, p := range points {
 		var current member.Holder

@@ -81,7 +81,8 @@ func pointsIn(ctx context.Context, m *member.Member, t *pb.BackupTarget, vms ide
 	listed, err := st.Inventory(ctx)
 	for _, l := range listed {
 		p := stored{Point: l.Point, target: t, directory: l.Machine, foreign: l.Labels != nil && !backupjob.MadeBy(l.Point, own...)}
-		if p.Machine = l.LastName; !l.SetAside {
+		p.Machine = l.LastName
+		if !l.SetAside {
 			p.Machine = cmp.Or(vms.names[p.UUID], p.Machine)
 		}
 		uuid := vms.uuids[p.Machine]
@@ -288,7 +289,8 @@ func (h *Handlers) BackupRemove(
 	if err != nil {
 		return nil, withRPCCode(err)
 	}
-	if m.DB.View(func(s *pb.State) { err = cluster.CheckUnused(s, p.fillSource()) }); err != nil {
+	m.DB.View(func(s *pb.State) { err = cluster.CheckUnused(s, p.fillSource()) })
+	if err != nil {
 		return nil, rpcerr.Refused(catalog.BackupTargetInUse.Err(p.ID, err))
 	}
 	removal, err := st.RemovePoints(ctx, p.directory, p.ID)

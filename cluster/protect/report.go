@@ -36,7 +36,9 @@ func reportOf(m *member.Member) *apipb.BackupReportResponse {
 	res := &apipb.BackupReportResponse{}
 	m.DB.View(func(s *pb.State) {
 		report := cluster.ReportOnBackups(s, time.Now(), backupjob.Zone)
-		res.Summary, res.CodedSummary, res.Details, res.Troubled = report.Summary, report.CodedSummary, report.Details, report.Troubled
+		res.Summary, res.CodedSummary = report.Summary, report.CodedSummary
+		res.Details = report.Details
+		res.Troubled = report.Troubled
 		if r := s.BackupReporting; r != nil {
 			res.Daily, res.TimeZone = schedule.TimeOfDayText(int(r.Minute)), cmp.Or(r.Zone, "UTC")
 		}

@@ -78,7 +78,8 @@ func (r reading) planDisk(ctx context.Context, name string, d vm.Disk, req *apip
 	}
 	place := member.PlaceOf(r.m.Folder(to.Volume, name))
 	present, has := changes.Counterpart(place.Settings, d)
-	if to.Replaces = has && req.Replace; has && !req.Replace && name == r.Machine {
+	to.Replaces = has && req.Replace
+	if has && !req.Replace && name == r.Machine {
 		return nil, rpcerr.Refused(catalog.DiskExists.Err(name, present.Path))
 	} else if to.Replaces {
 		to.Disk = present.Path

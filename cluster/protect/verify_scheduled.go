@@ -95,10 +95,12 @@ func check(ctx context.Context, m *member.Member, v cluster.Verification) *pb.Ba
 	}
 	if errors.Is(err, store.ErrDamaged) {
 		fault := message.OfError(store.ErrDamaged)
-		result.Booted, result.Fault, result.CodedFault = false, fault.String(), messagepb.Of(fault) // its own event has the details
+		result.Booted = false
+		result.Fault, result.CodedFault = fault.String(), messagepb.Of(fault) // its own event has the details
 	} else if err != nil {
 		fault := message.OfError(err)
-		result.Booted, result.Fault, result.CodedFault = false, fault.String(), messagepb.Of(fault)
+		result.Booted = false
+		result.Fault, result.CodedFault = fault.String(), messagepb.Of(fault)
 	}
 	return result
 }

@@ -64,9 +64,17 @@ func Passes(ctx context.Context, r *apipb.Reached, size int) {
 // echo sends an ICMP echo request (RFC 792, RFC 4443) of size bytes with its IP header, which
 // no router may fragment, and waits for the reply.
 func echo(ctx context.Context, to netip.Addr, size int) error {
-	network, any, request, reply, ipHeader := "ip4:icmp", "0.0.0.0", byte(8), byte(0), 20
+	network := "ip4:icmp"
+	any := "0.0.0.0"
+	request := byte(8)
+	reply := byte(0)
+	ipHeader := 20
 	if to.Is6() {
-		network, any, request, reply, ipHeader = "ip6:ipv6-icmp", "::", 128, 129, 40
+		network = "ip6:ipv6-icmp"
+		any = "::"
+		request = 128
+		reply = 129
+		ipHeader = 40
 	}
 	lc := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error { return dontFragment(c, to.Is6()) }}
 	conn, err := lc.ListenPacket(ctx, network, any)

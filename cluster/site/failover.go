@@ -66,7 +66,8 @@ func (h *Sites) ReplicaFailover(
 		return err
 	}
 	if silent != nil {
-		if f.silentSince = began; k.peer.Silent != "" && k.peer.SilentMs < began.UnixMilli() {
+		f.silentSince = began
+		if k.peer.Silent != "" && k.peer.SilentMs < began.UnixMilli() {
 			f.silentSince = time.UnixMilli(k.peer.SilentMs)
 		}
 	}
@@ -187,7 +188,8 @@ func (f *failover) takeOver(ctx context.Context, take *pb.ReplicaTake) error {
 		return err
 	}
 	var unscheduled string
-	if f.m.DB.View(func(s *pb.State) { unscheduled = cluster.Unscheduled(s, f.name) }); unscheduled != "" {
+	f.m.DB.View(func(s *pb.State) { unscheduled = cluster.Unscheduled(s, f.name) })
+	if unscheduled != "" {
 		f.reportStep(catalog.StepNoSchedule.With(f.name))
 	}
 	for said := false; take.Forced; said = true {

@@ -72,7 +72,8 @@ func (p *partial) close(stored bool) {
 	for _, f := range p.files {
 		_ = f.Close()
 	}
-	if p.files = nil; stored {
+	p.files = nil
+	if stored {
 		_ = os.RemoveAll(p.dir)
 	}
 }

@@ -49,7 +49,9 @@ func interrupt(t *testing.T, dir string, d lineDisk) {
 func TestSlowTransferContinuesAfterAnInterruption(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const block = protection.BlockSize
-		dir, now, old := partialDir(t.TempDir(), "web"), bytes.Repeat([]byte{2}, 2*block), bytes.Repeat([]byte{1}, 2*block)
+		dir := partialDir(t.TempDir(), "web")
+		now := bytes.Repeat([]byte{2}, 2*block)
+		old := bytes.Repeat([]byte{1}, 2*block)
 		interrupt(t, dir, lineDisk{data: now, read: time.Millisecond})
 		if _, err := os.Stat(dir); err == nil {
 			t.Error("an interrupted fast transfer kept its partial data")

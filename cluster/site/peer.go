@@ -42,7 +42,8 @@ func ownSide(m *member.Member, asked []string, volume string) (addresses []strin
 			err = invalid(catalog.ReplicaVolumeAmbiguous.Err())
 			return
 		}
-		if volume, err = member.VolumeFor(s, volume); len(asked) == 0 {
+		volume, err = member.VolumeFor(s, volume)
+		if len(asked) == 0 {
 			addresses = clientAddresses(s)
 		}
 	})

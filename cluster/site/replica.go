@@ -109,7 +109,8 @@ func (h *Sites) ReplicaDisable(
 	if !cluster.Sends(had) && !had.Abandoned && !r.Msg.Force {
 		return nil, rpcerr.Refused(catalog.ReplicationEndsAtSender.Err(name, p.Name))
 	}
-	if m.DB.View(func(s *pb.State) { err = cluster.CheckUnused(s, &pb.FillSource{Peer: p.Name, Directory: name}) }); err != nil {
+	m.DB.View(func(s *pb.State) { err = cluster.CheckUnused(s, &pb.FillSource{Peer: p.Name, Directory: name}) })
+	if err != nil {
 		return nil, rpcerr.Refused(catalog.ReplicaPointsUndeletable.Err(name, err))
 	}
 	info := replicaInfo(m, name)

@@ -128,7 +128,8 @@ func join(ctx context.Context, m *member.Member, id string, key []byte, j *sitep
 	secret, a := sha256.Sum256(j.Secret), &sitepb.Answer{}
 	m.DB.View(func(s *pb.State) {
 		// checked first, so that an unauthenticated client cannot grow the log
-		if a.Name = s.Cluster.Name; !bytes.Equal(s.Invitation.GetSecret(), secret[:]) {
+		a.Name = s.Cluster.Name
+		if !bytes.Equal(s.Invitation.GetSecret(), secret[:]) {
 			err = catalog.EnrolmentSecretWrong.Err()
 		}
 	})

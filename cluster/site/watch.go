@@ -50,10 +50,12 @@ func Watch(ctx context.Context, m *member.Member, leads func() bool) {
 				defer asking.End(name)
 				before, _ := failed.LoadOrStore(name, 0)
 				_, err := exchange(ctx, m, name)
-				if failed.Store(name, 0); err == nil || ctx.Err() != nil {
+				failed.Store(name, 0)
+				if err == nil || ctx.Err() != nil {
 					return
 				}
-				if failed.Store(name, before.(int)+1); before.(int)+1 >= silentAfter {
+				failed.Store(name, before.(int)+1)
+				if before.(int)+1 >= silentAfter {
 					silent := errorMessage(err)
 					_ = record(ctx, m, &pb.PeerHeard{Peer: name, Silent: silent.String(), CodedSilent: messagepb.Of(silent)}) // the next poll retries
 				}

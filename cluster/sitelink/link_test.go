@@ -79,7 +79,8 @@ func receive(ctx context.Context, c *Conn, had []byte) ([]byte, error) {
 			return nil, errors.New("too large for this test")
 		}
 		extents, changed, _ := d.Extents(ctx)
-		if out = make([]byte, d.Size()); changed {
+		out = make([]byte, d.Size())
+		if changed {
 			copy(out, had)
 		}
 		for _, e := range extents {

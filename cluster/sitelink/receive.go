@@ -204,7 +204,10 @@ func (d *disk) Read(ctx context.Context, b []byte, offset int64) (err error) {
 			return fmt.Errorf("reading at offset %d, but the data that arrives is at offset %d", offset, d.arrived.Offset)
 		}
 		n := copy(b, d.arrived.data)
-		b, offset, d.arrived.data, d.arrived.Offset = b[n:], offset+int64(n), d.arrived.data[n:], d.arrived.Offset+int64(n)
+		b = b[n:]
+		offset = offset + int64(n)
+		d.arrived.data = d.arrived.data[n:]
+		d.arrived.Offset = d.arrived.Offset + int64(n)
 	}
 	return nil
 }

@@ -59,7 +59,9 @@ func tracking(out string) *apipb.TimeSource {
 	if err != nil || len(f) < trackingFields {
 		return nil
 	}
-	id, source, leap := f[0], f[1], f[trackingFields-1]
+	id := f[0]
+	source := f[1]
+	leap := f[trackingFields-1]
 	switch {
 	case leap == "Not synchronised":
 		return &apipb.TimeSource{Text: "its chronyd reaches no time source"}

@@ -28,7 +28,9 @@ func (r *run) checkAgreement(ctx context.Context, t tester, use string) {
 		faults, steady, err := t.disagree(ctx)
 		switch {
 		case err != nil:
-			c.Result, c.Text, c.Advice = Skipped, "the reservations are not known: "+oneLine(err), ""
+			c.Result = Skipped
+			c.Text = "the reservations are not known: " + oneLine(err)
+			c.Advice = ""
 			return
 		case steady:
 			c.Result, c.Text = grade(Failed, faults,
@@ -36,7 +38,9 @@ func (r *run) checkAgreement(ctx context.Context, t tester, use string) {
 			return
 		}
 	}
-	c.Result, c.Text, c.Advice = Skipped, "the reservations changed each time that the nodes read them", ""
+	c.Result = Skipped
+	c.Text = "the reservations changed each time that the nodes read them"
+	c.Advice = ""
 }
 
 // disagree compares each node's view of the reservations with the first node's. steady is false if they

@@ -39,7 +39,9 @@ func failCheck(c *apipb.Check, err error, unfit string) string {
 	var v verdict
 	c.Result, c.Text = Failed, oneLine(err)
 	if errors.Is(err, errTaken) {
-		c.Result, c.Text, c.Advice = Skipped, errTaken.Error(), ""
+		c.Result = Skipped
+		c.Text = errTaken.Error()
+		c.Advice = ""
 		return "it is in use"
 	}
 	if errors.As(err, &v) {

@@ -151,7 +151,8 @@ func (f *fake) ReachSized(ctx context.Context, addrs []string, sizes []uint32) (
 func (f *fake) ReachGossip(ctx context.Context, addrs []string) ([]*apipb.Reached, error) {
 	out, err := f.Reach(ctx, addrs)
 	for _, r := range out {
-		if r.Gossips = !f.deaf; f.deaf {
+		r.Gossips = !f.deaf
+		if f.deaf {
 			r.GossipError = "no answer over UDP from " + r.Address
 		}
 	}
@@ -247,7 +248,10 @@ func (f *fake) ProbeLun(ctx context.Context, q *apipb.ProbeLunRequest) (*apipb.P
 			res.Holder, res.Generation = uint64(have.Holder), have.Generation
 			res.Keys = keysOf(have)
 			res.Type = uint32(have.Type)
-			res.Reservations, res.Persist, res.PreemptAbort, res.TaskAborted = true, true, true, proto.Bool(true)
+			res.Reservations = true
+			res.Persist = true
+			res.PreemptAbort = true
+			res.TaskAborted = proto.Bool(true)
 			res.WriteCache, res.Fua = proto.Bool(true), proto.Bool(true)
 			return err
 		}

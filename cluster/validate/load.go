@@ -49,7 +49,8 @@ func (r *run) checkLoad(ctx context.Context, l *lun) {
 		default:
 			worst := percentile(res.LatencyUs, 100)
 			text := fmt.Sprintf("a write of %s is durable after %v (p50), %v at most", n.Name, percentile(res.LatencyUs, 50), worst)
-			if fine = append(fine, text); worst > r.latencyLimit(slowWrites) {
+			fine = append(fine, text)
+			if worst > r.latencyLimit(slowWrites) {
 				slow = append(slow, text)
 			}
 		}

@@ -161,7 +161,8 @@ func (r *run) checkLatency(ctx context.Context, t tester) {
 		}
 		p50, p99 := percentile(res.LatencyUs, 50), percentile(res.LatencyUs, 99)
 		text := fmt.Sprintf("%s reads a block in %v (p50), %v (p99)", n.Name, p50, p99)
-		if fine = append(fine, text); p99 > r.latencyLimit(slowReads) {
+		fine = append(fine, text)
+		if p99 > r.latencyLimit(slowReads) {
 			slow = append(slow, text)
 		}
 	}

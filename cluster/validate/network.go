@@ -211,7 +211,9 @@ func sizeCheck(network string, paths []*path) *apipb.Check {
 	case len(sizes) > 1:
 		c.Result, c.Text = Warning, fmt.Sprintf("the interfaces have different MTUs, from %d to %d bytes", sizes[0], sizes[len(sizes)-1])
 	case tested == 0:
-		c.Result, c.Text, c.Advice = Skipped, "no node answers ICMP echo requests here, or none reports its MTU", ""
+		c.Result = Skipped
+		c.Text = "no node answers ICMP echo requests here, or none reports its MTU"
+		c.Advice = ""
 	default:
 		c.Result, c.Text = Passed, fmt.Sprintf("packets of %d bytes arrive unfragmented", sizes[0])
 	}

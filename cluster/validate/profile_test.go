@@ -23,7 +23,9 @@ func TestLatencyIsJudgedByTheProfileInUse(t *testing.T) {
 	} {
 		a, b := pair()
 		for _, f := range []*fake{a, b} {
-			f.desc.Profile, f.desc.Joined, f.slow = c.profile, c.joined, c.latency.Microseconds()
+			f.desc.Profile = c.profile
+			f.desc.Joined = c.joined
+			f.slow = c.latency.Microseconds()
 		}
 		r := &run{nodes: []*node{{desc: a.desc}, {desc: b.desc}}}
 		checks := []*apipb.Check{r.reachCheck("lan", []*path{{result: &apipb.Reached{Ok: true, RttUs: 2 * c.latency.Microseconds()}}})}

@@ -25,7 +25,8 @@ func Reservations(ctx context.Context, members []Member, session, id string) err
 		if l.id != id {
 			continue
 		}
-		if r.testLUN(ctx, l); l.unfit == "" {
+		r.testLUN(ctx, l)
+		if l.unfit == "" {
 			return nil
 		}
 		var why []string

@@ -30,7 +30,8 @@ func (r *run) checkSessions(ctx context.Context, t tester) {
 			continue
 		}
 		var fromTarget targetError
-		if tested = true; errors.As(err, &fromTarget) {
+		tested = true
+		if errors.As(err, &fromTarget) {
 			refused = append(refused, fmt.Sprintf("%s cannot log in under the iSCSI name of %s: %s", n.Name, next.Name, oneLine(fromTarget)))
 		} else if err != nil {
 			refused = append(refused, "the test could not be finished: "+oneLine(err))

@@ -237,7 +237,9 @@ func (r *run) checkRoles(luns []*lun) {
 	switch {
 	case best != nil:
 		chosen = best.ID
-		c.Result, c.Subject, c.Text = Passed, best.Name, "it is the smallest LUN that is suitable as the witness"
+		c.Result = Passed
+		c.Subject = best.Name
+		c.Text = "it is the smallest LUN that is suitable as the witness"
 	case err != nil:
 		c.Result, c.Text = Warning, "no LUN is suitable as the witness: "+oneLine(err)
 	default:
@@ -264,7 +266,9 @@ func (r *run) checkVolume(luns []*lun, witness string) {
 		}
 	}
 	if best != nil {
-		c.Result, c.Subject, c.Text = Passed, best.name(), "it is the largest LUN that is suitable as a shared volume"
+		c.Result = Passed
+		c.Subject = best.name()
+		c.Text = "it is the largest LUN that is suitable as a shared volume"
 	}
 	r.add(c)
 }

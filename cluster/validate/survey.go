@@ -49,7 +49,8 @@ func (r *run) survey(ctx context.Context) surveys {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if found[n] = got; err != nil {
+		found[n] = got
+		if err != nil {
 			delete(found, n)
 			unknown[n] = fmt.Sprintf("%s: %s", n.Name, oneLine(err))
 		}
@@ -67,7 +68,9 @@ func (r *run) survey(ctx context.Context) surveys {
 func (r *run) conclude(c *apipb.Check, faults, silent []string, fine string) {
 	c.Subject = r.names()
 	if len(silent) == len(r.nodes) {
-		c.Result, c.Text, c.Advice = Skipped, strings.Join(silent, "; "), ""
+		c.Result = Skipped
+		c.Text = strings.Join(silent, "; ")
+		c.Advice = ""
 	} else {
 		c.Result, c.Text = grade(Warning, append(faults, silent...), fine)
 	}

@@ -140,7 +140,9 @@ func TestWitnessInUse(t *testing.T) {
 		{1, Failed, "s1 sees the holder 0x0000000000000007, type 1 and the keys [7], but s2 sees the holder 0x0000000000000008"},
 	} {
 		a, b := pair()
-		a.desc.Joined, b.desc.Joined, a.desc.Disks = true, true, map[string]string{"naa.1": "the witness"}
+		a.desc.Joined = true
+		b.desc.Joined = true
+		a.desc.Disks = map[string]string{"naa.1": "the witness"}
 		host := a.luns[witnessLUN].Nexus("host")
 		for _, r := range []disk.ReserveOut{
 			{Action: disk.RegisterIgnore, ServiceKey: 7}, {Action: disk.ReserveAction, Key: 7, Type: disk.WriteExclusive},

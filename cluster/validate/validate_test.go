@@ -103,10 +103,14 @@ var general = []finding{
 	{"kernels", func(_, b *fake) { b.desc.Kernel = "6.12" }, "Operating systems", Warning, "s2: Debian 12, Linux 6.12", nil},
 	{"a firewall", func(a, _ *fake) { a.cut[":7401"] = true }, "Ports", Failed, "s1 cannot reach s2 at 192.168.0.11:7401: i/o timeout", nil},
 	{"a member's noded that does not listen", func(a, b *fake) {
-		a.desc.Joined, b.desc.Joined, a.shut = true, true, "7401"
+		a.desc.Joined = true
+		b.desc.Joined = true
+		a.shut = "7401"
 	}, "Ports", Warning, "nobody answers s1 at 192.168.0.11:7401 of s2", []string{"Witness", "Volume", "Writes under load"}},
 	{"a firewall that drops UDP", func(a, b *fake) {
-		a.desc.Joined, b.desc.Joined, a.deaf = true, true, true
+		a.desc.Joined = true
+		b.desc.Joined = true
+		a.deaf = true
 	}, "Ports", Warning, "s1 reaches s2 over TCP, but not over UDP: no answer over UDP from 192.168.0.11:7402", []string{
 		"Witness", "Volume", "Writes under load",
 	}},
@@ -161,12 +165,20 @@ var general = []finding{
 		[]string{"Reservations", "Addresses", "Witness", "Volume"},
 	},
 	{"copied servers", func(a, b *fake) {
-		a.desc.Machine, a.desc.Fingerprint, a.desc.Initiator = "m1", "f1", "iqn.golden"
-		b.desc.Machine, b.desc.Fingerprint, b.desc.Initiator = "m1", "f1", "iqn.golden"
+		a.desc.Machine = "m1"
+		a.desc.Fingerprint = "f1"
+		a.desc.Initiator = "iqn.golden"
+		b.desc.Machine = "m1"
+		b.desc.Fingerprint = "f1"
+		b.desc.Initiator = "iqn.golden"
 	}, "Identities", Failed, "s1 and s2 have the same iSCSI name iqn.golden: set a different name on one of them", nil},
 	{"another cluster's", func(a, b *fake) {
-		a.desc.Joined, a.desc.ClusterId, a.desc.ClusterName = true, "1", "c1"
-		b.desc.Joined, b.desc.ClusterId, b.desc.ClusterName = true, "2", "c2"
+		a.desc.Joined = true
+		a.desc.ClusterId = "1"
+		a.desc.ClusterName = "c1"
+		b.desc.Joined = true
+		b.desc.ClusterId = "2"
+		b.desc.ClusterName = "c2"
 	}, "Membership", Failed, "s2 is a node of cluster c2", []string{"Witness", "Volume", "Writes under load"}},
 	{
 		"cut", func(a, _ *fake) {
@@ -326,7 +338,10 @@ func TestInUse(t *testing.T) {
 func TestNoLoadTestInRunningCluster(t *testing.T) {
 	a, b := pair()
 	for _, joined := range []bool{false, true} {
-		a.steps, b.steps, a.desc.Joined, b.desc.Joined = nil, nil, joined, joined
+		a.steps = nil
+		b.steps = nil
+		a.desc.Joined = joined
+		b.desc.Joined = joined
 		validated(t, Options{}, a, b)
 		if loaded := slices.Contains(append(a.steps, b.steps...), "load"); loaded == joined {
 			t.Errorf("with joined = %v, the load test ran = %v, want %v", joined, loaded, !joined)
@@ -339,7 +354,9 @@ func TestNoLoadTestInRunningCluster(t *testing.T) {
 func TestHealthyClusterHasNoErrors(t *testing.T) {
 	a, b := pair()
 	for _, f := range []*fake{a, b} {
-		f.desc.Joined, f.desc.ClusterId, f.desc.ClusterName = true, "1", "c1"
+		f.desc.Joined = true
+		f.desc.ClusterId = "1"
+		f.desc.ClusterName = "c1"
 		f.desc.Disks = map[string]string{"naa.1": "the witness", "naa.2": "a shared volume"}
 	}
 	for url := range a.luns {
@@ -348,7 +365,9 @@ func TestHealthyClusterHasNoErrors(t *testing.T) {
 	}
 	a.answer = func(q *apipb.ProbeLunRequest, r *apipb.ProbeLunResponse) {
 		if q.Step == "capabilities" { // as nodes of an older version answer it
-			r.Conflict, r.Reservations, r.Keys = true, false, nil
+			r.Conflict = true
+			r.Reservations = false
+			r.Keys = nil
 		}
 	}
 	rep := validated(t, Options{}, a, b)
@@ -457,7 +476,9 @@ func TestVirtualNetworkOnEveryNode(t *testing.T) {
 // distinguished.
 func TestOneServerNamedTwice(t *testing.T) {
 	a, b := pair()
-	b.desc.Name, a.desc.Instance, b.desc.Instance = "s1", "i1", "i1"
+	b.desc.Name = "s1"
+	a.desc.Instance = "i1"
+	b.desc.Instance = "i1"
 	members := []Member{{"s1", a}, {"S1.LAB.LOCAL", b}}
 	opt := Options{Session: "t", Now: a.now}
 	_, err := Run(t.Context(), members, opt, func(*apipb.ValidateUpdate) {})

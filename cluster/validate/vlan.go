@@ -139,7 +139,8 @@ func (r *run) probeSegment(ctx context.Context, s *segment, session string, ids 
 			f.untested[fmt.Sprintf("the bridge %s of %s has no uplink", s.bridges[i], n.Name)] = true
 		}
 		for _, probed := range responses[i].GetInterfaces() {
-			if p := (switchPort{n.Name, probed}); probed.Error != "" {
+			p := (switchPort{n.Name, probed})
+			if probed.Error != "" {
 				f.untested[fmt.Sprintf("%s was not tested: %s", p, probed.Error)] = true
 			} else {
 				ports = append(ports, p)
@@ -193,7 +194,9 @@ func (f *vlanFindings) merge(other *vlanFindings) {
 // received frames. Receiving is judged by uplink, because a switch sends a broadcast to only one member of an LACP bond.
 func (f *vlanFindings) diagnose(id uint32, ports []switchPort) {
 	type nodeInterface struct{ node, name string }
-	delivered, receiving, peers := map[nodeInterface]bool{}, map[nodeInterface]bool{}, map[string][]string{}
+	delivered := map[nodeInterface]bool{}
+	receiving := map[nodeInterface]bool{}
+	peers := map[string][]string{}
 	for _, p := range ports {
 		for _, from := range p.Received {
 			if slices.Contains(from.Vlans, id) {
@@ -246,10 +249,13 @@ func connectedGroups(nodes []string, peers map[string][]string) (groups []string
 		var group []string
 		for queue := []string{first}; len(queue) > 0; queue = queue[1:] {
 			if n := queue[0]; !seen[n] {
-				seen[n], group, queue = true, append(group, n), append(queue, peers[n]...)
+				seen[n] = true
+				group = append(group, n)
+				queue = append(queue, peers[n]...)
 			}
 		}
-		if slices.Sort(group); len(group) > 0 {
+		slices.Sort(group)
+		if len(group) > 0 {
 			groups = append(groups, strings.Join(group, ", "))
 		}
 	}
@@ -276,7 +282,9 @@ func (f *vlanFindings) check(s *segment, probed bool) *apipb.Check {
 	all := quantity.VLANText(slices.Collect(maps.Keys(s.vlans)))
 	c.Result, c.Text = grade(worst, lines, "tagged frames pass between all nodes in VLAN "+all)
 	if c.Result == Passed && !probed {
-		c.Result, c.Text, c.Advice = Skipped, "the switch can only be tested with a second node", ""
+		c.Result = Skipped
+		c.Text = "the switch can only be tested with a second node"
+		c.Advice = ""
 	}
 	return c
 }

@@ -33,7 +33,8 @@ func (s switched) ProbeVLANs(_ context.Context, r *apipb.ProbeVlansRequest) (*ap
 			probed.Uplink = "bond0"
 		}
 		for other, on := range s.ports {
-			if sender, from, _ := strings.Cut(other, "/"); other != port && on != "" && on == s.ports[port] {
+			sender, from, _ := strings.Cut(other, "/")
+			if other != port && on != "" && on == s.ports[port] {
 				probed.Received = append(probed.Received, &apipb.ReceivedProbes{Sender: sender, Interface: from, Vlans: r.Vlans})
 			}
 		}

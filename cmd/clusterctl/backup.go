@@ -128,7 +128,8 @@ Schedules never remove these restore points: use ` + "`clusterctl backup remove`
 }
 
 func (c *cmdBackupRun) run(ctx context.Context, cl *client.Client, args []string) error {
-	if c.req.Machines = args; c.req.All == (len(args)+len(c.tags) > 0) {
+	c.req.Machines = args
+	if c.req.All == (len(args)+len(c.tags) > 0) {
 		return usage("name the VMs to back up, or use --all")
 	}
 	if len(c.tags) > 0 {
@@ -177,11 +178,15 @@ func (c *cmdBackupRun) follow(
 		var texts []string
 		for _, j := range open {
 			if jobEnded(j) {
-				if ended = append(ended, j); !c.app.asJSON() {
+				ended = append(ended, j)
+				if !c.app.asJSON() {
 					line.clear()
 					c.app.printf("%s\n", clean(jobResult(j)))
 				}
-			} else if ask.Ids = append(ask.Ids, j.Id); j.State == "running" || len(open) == 1 {
+				continue
+			}
+			ask.Ids = append(ask.Ids, j.Id)
+			if j.State == "running" || len(open) == 1 {
 				texts = append(texts, j.Machine+" "+jobState(j))
 			}
 		}
@@ -273,7 +278,8 @@ func (c *cmdBackupJobs) command() *cobra.Command {
 					jobs = append(jobs, j)
 				}
 			}
-			if slices.Reverse(jobs); c.app.asJSON() {
+			slices.Reverse(jobs)
+			if c.app.asJSON() {
 				return c.app.printJSON(each(jobs, message))
 			}
 			c.app.backupJobs(jobs)

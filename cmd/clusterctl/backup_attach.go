@@ -87,7 +87,8 @@ func (c *cmdBackupDetach) run(ctx context.Context, cl *client.Client, args []str
 			if t.Operation != "attach" || t.EndedMs != 0 {
 				continue
 			}
-			if open = true; t.CancelledBy == "" {
+			open = true
+			if t.CancelledBy == "" {
 				if _, err := cl.Cluster.TaskCancel(ctx, connect.NewRequest(&apipb.TaskRequest{Id: t.Id})); err != nil {
 					return err
 				}

@@ -98,7 +98,8 @@ func (a *app) printDisks(o *store.Opened, at func(name string) string, since []s
 		return "", a.lineJSON(map[string]any{"machine": o.Point.Machine, "point": o.Point.ID, "disks": orEmpty(disks)})
 	}
 	a.printf("%s@%s\n", clean(o.Point.Machine), clean(o.Point.ID))
-	if a.grid(g); len(disks) > 0 {
+	a.grid(g)
+	if len(disks) > 0 {
 		first = disks[0].At
 	}
 	return first, nil
@@ -150,7 +151,8 @@ func (c *cmdBackupExport) run(ctx context.Context, cl *client.Client, args []str
 	if _, err := c.app.printDisks(o, func(name string) string { return "nbd+unix:///" + name + "?socket=" + path }, c.since); err != nil {
 		return err
 	}
-	if err := export.ServeNBD(ctx, l, o.Images); ctx.Err() == nil {
+	err = export.ServeNBD(ctx, l, o.Images)
+	if ctx.Err() == nil {
 		return err
 	}
 	return nil

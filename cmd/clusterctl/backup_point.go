@@ -373,7 +373,10 @@ func (c *cmdBackupRestore) confirm(ctx context.Context, cl *client.Client) error
 	if err != nil {
 		return err
 	}
-	c.req.Check, c.req.Replace, c.req.Point.Point, c.req.Point.Target = false, plan.Replaces, plan.Point.GetId(), plan.Point.GetTarget()
+	c.req.Check = false
+	c.req.Replace = plan.Replaces
+	c.req.Point.Point = plan.Point.GetId()
+	c.req.Point.Target = plan.Point.GetTarget()
 	if !plan.Replaces {
 		return nil
 	}

@@ -38,7 +38,10 @@ func (f *fake) BalanceShow(_ context.Context, r *connect.Request[apipb.BalanceSh
 
 func (f *fake) BalanceSet(_ context.Context, r *connect.Request[apipb.BalanceSetRequest]) (*connect.Response[apipb.BalanceInfo], error) {
 	b := loads()
-	b.Level, b.Hours, b.AfterMs, b.Open = r.Msg.GetLevel(), r.Msg.GetHours(), r.Msg.GetAfterMs(), false
+	b.Level = r.Msg.GetLevel()
+	b.Hours = r.Msg.GetHours()
+	b.AfterMs = r.Msg.GetAfterMs()
+	b.Open = false
 	return connect.NewResponse(b), nil
 }
 

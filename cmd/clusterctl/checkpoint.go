@@ -192,8 +192,10 @@ checkpoint includes memory. The command asks you to type the VM's name.`,
 }
 
 func (c *cmdCheckpointRevert) run(ctx context.Context, cl *client.Client, args []string) error {
-	if c.req.Name = args[0]; len(args) > 1 {
-		if c.req.Checkpoint = args[1]; args[1] == "" {
+	c.req.Name = args[0]
+	if len(args) > 1 {
+		c.req.Checkpoint = args[1]
+		if args[1] == "" {
 			return usage("the checkpoint name is empty: leave it out to use the current checkpoint")
 		}
 	}

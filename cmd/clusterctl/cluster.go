@@ -58,13 +58,17 @@ func (a *app) printCluster(s *apipb.StatusResponse) error {
 	var j clusterDetailJSON
 	for _, g := range s.Groups {
 		if g.Name == clusterGroup {
-			j.Owner, j.State, j.Detail = g.Owner, g.State, g.Detail
+			j.Owner = g.Owner
+			j.State = g.State
+			j.Detail = g.Detail
 		}
 	}
 	p := s.Profile
 	j.Sensitivity, j.Pending = p.GetName(), orEmpty(p.GetPending())
 	j.Timings = message(p)
-	j.Format, j.FormatReachable, j.FormatWaits = s.Cluster.GetFormat(), s.Cluster.GetFormatReachable(), orEmpty(s.Cluster.GetFormatWaits())
+	j.Format = s.Cluster.GetFormat()
+	j.FormatReachable = s.Cluster.GetFormatReachable()
+	j.FormatWaits = orEmpty(s.Cluster.GetFormatWaits())
 	j.FormatOfNodes = each(s.Nodes, func(n *apipb.NodeInfo) nodeFormatJSON { return nodeFormatJSON{n.Name, n.Version, n.Format} })
 	if a.asJSON() {
 		return a.printJSON(joined{message(s.Cluster), j})

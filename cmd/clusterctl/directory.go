@@ -114,7 +114,8 @@ func (c *cmdDirectorySet) run(ctx context.Context, cl *client.Client, args []str
 		return usage("--secret-file: %s is empty", c.secretFile)
 	}
 	if c.caFile != "" {
-		if req.Ca = new(""); c.caFile != "none" {
+		req.Ca = new("")
+		if c.caFile != "none" {
 			if *req.Ca, err = readCAFile(c.caFile); err != nil {
 				return err
 			}

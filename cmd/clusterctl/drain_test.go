@@ -74,7 +74,9 @@ func (f *fake) maintained(s *apipb.StatusResponse) *apipb.StatusResponse {
 	}
 	if f.quarantined {
 		s = proto.CloneOf(s)
-		s.Nodes[0].State, s.Nodes[0].Reason, s.Nodes[0].QuarantinedUntilMs = "quarantined", "it was found dead 3 times within an hour", 3600_000
+		s.Nodes[0].State = "quarantined"
+		s.Nodes[0].Reason = "it was found dead 3 times within an hour"
+		s.Nodes[0].QuarantinedUntilMs = 3600_000
 	}
 	if len(f.drained) == 0 {
 		return s

@@ -52,14 +52,18 @@ func (c *cmdFailoverList) run(ctx context.Context, cl *client.Client, _ []string
 	}
 	g := grid{head: table.Row{"ID", "Node", "Declared failed", "Fenced", "Machines", "Online", "Slowest", "Target", "Why"}}
 	for _, f := range res.Msg.Failovers {
-		online, slowest, target := 0, "", ""
+		online := 0
+		slowest := ""
+		target := ""
 		var most int64
 		for _, p := range f.Parts {
 			if p.Part != "whole" {
 				continue
 			}
 			if online++; online == 1 || p.TookMs > most {
-				most, slowest, target = p.TookMs, millis(p.TookMs).String(), millis(p.TargetMs).String()
+				most = p.TookMs
+				slowest = millis(p.TookMs).String()
+				target = millis(p.TargetMs).String()
 			}
 		}
 		g.rows = append(g.rows,

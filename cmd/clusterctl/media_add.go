@@ -187,7 +187,9 @@ func (c *cmdMediaAdd) send(stream *mediaStream, from io.Reader) error {
 	}
 	p := c.newProgress()
 	defer p.line.clear()
-	sum, buf, total := sha256.New(), make([]byte, mediaPiece), int64(0)
+	sum := sha256.New()
+	buf := make([]byte, mediaPiece)
+	total := int64(0)
 	for {
 		n, err := io.ReadFull(from, buf)
 		ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)

@@ -86,7 +86,8 @@ func keysOf(d protoreflect.MessageDescriptor, option protoreflect.ExtensionType)
 				return nil, fmt.Errorf("api.proto: the option %s of %s names %q, which is not a field", option.TypeDescriptor().Name(), d.Name(), path)
 			}
 			k.path = append(k.path, f)
-			if in = f.Message(); f.Cardinality() == protoreflect.Repeated {
+			in = f.Message()
+			if f.Cardinality() == protoreflect.Repeated {
 				in = nil
 			}
 		}

@@ -27,7 +27,10 @@ func (f *fake) PlacementSet(
 	_ context.Context, r *connect.Request[apipb.PlacementSetRequest],
 ) (*connect.Response[apipb.PlacementInfo], error) {
 	p := room()
-	p.MemoryPercent, p.CpuPercent, p.Reserve, p.Refuse = r.Msg.GetMemoryPercent(), r.Msg.GetCpuPercent(), r.Msg.GetReserve(), r.Msg.GetRefuse()
+	p.MemoryPercent = r.Msg.GetMemoryPercent()
+	p.CpuPercent = r.Msg.GetCpuPercent()
+	p.Reserve = r.Msg.GetReserve()
+	p.Refuse = r.Msg.GetRefuse()
 	for _, n := range p.Nodes {
 		n.Cpus = 32
 	}

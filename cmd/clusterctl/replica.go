@@ -113,7 +113,8 @@ Within the time of --keep, the other cluster keeps the newest 12 restore points 
 			if cmd.Flags().Changed("every") && c.every <= 0 {
 				return usage("--every must be a time, as in 5m")
 			}
-			if c.req.EveryMs = c.every.Milliseconds(); cmd.Flags().Changed("keep") {
+			c.req.EveryMs = c.every.Milliseconds()
+			if cmd.Flags().Changed("keep") {
 				c.req.KeepMs = new(c.keep.Milliseconds())
 			}
 			return nil

@@ -152,7 +152,8 @@ func (c *cmdReplicaTest) run(ctx context.Context, cl *client.Client, args []stri
 	test := func(a *app, name string) (string, error) {
 		c.req.Machine = name
 		done, err := a.followReplica(cl.Cluster.ReplicaTest(ctx, connect.NewRequest(&c.req)))
-		if name = clean(done.GetMachine()); err == nil && !a.asJSON() {
+		name = clean(done.GetMachine())
+		if err == nil && !a.asJSON() {
 			a.printf("%s is %s on %s. When the test is over, run `clusterctl vm stop %s` and `clusterctl vm delete %s`.\n",
 				name, clean(done.Group.GetState()), clean(done.Group.GetOwner()), shell.Quote(name), shell.Quote(name))
 		}

@@ -50,14 +50,18 @@ func (a *app) inOrder(
 	var results []resultJSON
 	var started []string
 	for _, name := range names {
-		r, one, output := resultJSON{VM: name, Result: resultDone}, *a, &bytes.Buffer{}
+		r := resultJSON{VM: name, Result: resultDone}
+		one := *a
+		output := &bytes.Buffer{}
 		if a.asJSON() {
 			one.out = output
 		}
 		vm, err := start(&one, name)
 		if ctx.Err() != nil {
 			return err
-		} else if r.record(err); err == nil {
+		}
+		r.record(err)
+		if err == nil {
 			started = append(started, vm)
 		}
 		a.report(&r, output.Bytes())

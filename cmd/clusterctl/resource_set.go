@@ -147,7 +147,9 @@ they are. format= creates a file system on an empty disk, and with --force on an
 			return usage("--force is only for disks that are formatted or belong to another cluster: " +
 				"use it with format=ext4 or lun='Cluster Disk 3'")
 		}
-		r.Add, r.Type, r.Force = true, c.typ, *force
+		r.Add = true
+		r.Type = c.typ
+		r.Force = *force
 		return c.send(ctx, cl, r)
 	})
 	return cmd

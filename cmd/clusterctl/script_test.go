@@ -99,7 +99,12 @@ func (f *fake) Status(context.Context, *connect.Request[apipb.StatusRequest]) (*
 	defer f.mu.Unlock()
 	q := proto.CloneOf(quorumNow)
 	if f.stale {
-		q.State, q.Have, q.Leader, q.Survives, q.Witness.State, q.Witness.Host = "lost", 1, "", 0, "offline", ""
+		q.State = "lost"
+		q.Have = 1
+		q.Leader = ""
+		q.Survives = 0
+		q.Witness.State = "offline"
+		q.Witness.Host = ""
 		q.Votes[1].Here, q.Votes[2].Here = false, false
 	}
 	shown := nodes
@@ -435,7 +440,10 @@ var sleeper = &apipb.GroupInfo{
 
 func (f *fake) VmSave(context.Context, *connect.Request[apipb.VmSaveRequest]) (*connect.Response[apipb.VmSaveResponse], error) {
 	g := proto.CloneOf(web)
-	g.State, g.Desired, g.SavedMs, g.SavedBytes = "saved", "stopped", 1795516681000, 700<<20
+	g.State = "saved"
+	g.Desired = "stopped"
+	g.SavedMs = 1795516681000
+	g.SavedBytes = 700 << 20
 	return connect.NewResponse(&apipb.VmSaveResponse{Group: g}), nil
 }
 
@@ -459,13 +467,19 @@ func (f *fake) QuickMigrate(
 		return err
 	}
 	u = proto.CloneOf(u)
-	u.Phase, u.Done, u.Result, u.TotalMs, u.Bytes = "over", true, "completed", 3210, 700<<20
+	u.Phase = "over"
+	u.Done = true
+	u.Result = "completed"
+	u.TotalMs = 3210
+	u.Bytes = 700 << 20
 	return out.Send(u)
 }
 
 func (f *fake) VmMove(_ context.Context, r *connect.Request[apipb.VmMoveRequest]) (*connect.Response[apipb.VmMoveResponse], error) {
 	g := proto.CloneOf(web)
-	g.State, g.Desired, g.Owner = "offline", "stopped", r.Msg.To
+	g.State = "offline"
+	g.Desired = "stopped"
+	g.Owner = r.Msg.To
 	return connect.NewResponse(&apipb.VmMoveResponse{Group: g}), nil
 }
 
@@ -603,7 +617,11 @@ func (f *fake) VmMoveStorage(
 	if err := out.Send(&up); err != nil {
 		return err
 	}
-	up.Phase, up.Copied, up.Total, up.Done, up.Moved = "over", 0, 0, true, true
+	up.Phase = "over"
+	up.Copied = 0
+	up.Total = 0
+	up.Done = true
+	up.Moved = true
 	if r.Msg.Cancel || r.Msg.To == "Volume3" {
 		up.Moved, up.Reason = false, "it has 1 byte free"
 	}
@@ -686,7 +704,9 @@ func (f *fake) CsvMaintenance(
 ) (*connect.Response[apipb.CsvMaintenanceResponse], error) {
 	v := proto.CloneOf(volume1)
 	if r.Msg.On {
-		v.State, v.Maintenance, v.Held = "maintenance", true, []string{"vWS08-SQL01"}
+		v.State = "maintenance"
+		v.Maintenance = true
+		v.Held = []string{"vWS08-SQL01"}
 	}
 	return connect.NewResponse(&apipb.CsvMaintenanceResponse{Volume: v}), nil
 }

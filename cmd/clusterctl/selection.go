@@ -93,7 +93,8 @@ func (s *selection) choose(ctx context.Context, a *app, cl *client.Client, names
 	machines, named := machineNames(status), map[string]bool{}
 	for _, name := range names {
 		meant, whole := meantGroup(status, name), strings.Join(names, " ")
-		switch named[meant] = true; {
+		named[meant] = true
+		switch {
 		case slices.Contains(machines, meant):
 		case slices.Contains(machines, meantGroup(status, whole)):
 			return nil, usage("there is no VM %q: put a name with spaces in quotes, as in %q", name, whole)
@@ -184,8 +185,12 @@ func (s *selection) forEach(ctx context.Context, a *app, cl *client.Client, name
 	running.SetLimit(mostAtOnce)
 	for i := range results {
 		running.Go(func() error {
-			r, output, one := &results[i], &bytes.Buffer{}, *a
-			one.in, one.out, one.err = strings.NewReader(""), output, &bytes.Buffer{}
+			r := &results[i]
+			output := &bytes.Buffer{}
+			one := *a
+			one.in = strings.NewReader("")
+			one.out = output
+			one.err = &bytes.Buffer{}
 			if r.Result == resultDone {
 				r.record(b.do(&one, r.VM))
 			}
@@ -205,7 +210,9 @@ func (r *resultJSON) record(err error) {
 	var status *statusError
 	switch {
 	case errors.As(err, &status):
-		r.Result, r.Status, r.Reason = resultFailed, status.status, status.text
+		r.Result = resultFailed
+		r.Status = status.status
+		r.Reason = status.text
 	case err != nil:
 		r.Result = resultFailed
 		r.Status, r.Reason = client.Explain(err)

@@ -57,7 +57,9 @@ func (s *safeBuffer) has(t *testing.T, expression string) string {
 // background runs a command until it exits or cancel is called.
 func background(t *testing.T, f *fake, in io.Reader, args ...string) (out, errs *safeBuffer, cancel func(), status chan int) {
 	t.Helper()
-	out, errs, status = &safeBuffer{}, &safeBuffer{}, make(chan int, 1)
+	out = &safeBuffer{}
+	errs = &safeBuffer{}
+	status = make(chan int, 1)
 	ctx, stop := context.WithCancel(t.Context())
 	a := newApp(in, out, errs)
 	a.zone = time.UTC

@@ -37,7 +37,8 @@ func (f *fake) TaskShow(context.Context, *connect.Request[apipb.TaskRequest]) (*
 
 func (f *fake) TaskCancel(_ context.Context, r *connect.Request[apipb.TaskRequest]) (*connect.Response[apipb.TaskInfo], error) {
 	task := fakeMove()
-	if task.State, task.CancelledBy = "cancelled", "bob"; r.Msg.Id != task.Id {
+	task.State, task.CancelledBy = "cancelled", "bob"
+	if r.Msg.Id != task.Id {
 		task.State = "done"
 	}
 	return connect.NewResponse(task), nil

@@ -161,7 +161,8 @@ name.`,
 }
 
 func (c *cmdTrashRestore) run(ctx context.Context, cl *client.Client, args []string) error {
-	if c.req.Entry = args[0]; !c.yes {
+	c.req.Entry = args[0]
+	if !c.yes {
 		if err := c.confirm(ctx, cl); err != nil {
 			return err
 		}
@@ -196,7 +197,10 @@ func (c *cmdTrashRestore) confirm(ctx context.Context, cl *client.Client) error 
 		return err
 	}
 	plan, e := res.Msg, res.Msg.Entry
-	if c.req.Check, c.req.Entry, c.req.Volume = false, e.GetId(), e.GetVolume(); !plan.Replaces {
+	c.req.Check = false
+	c.req.Entry = e.GetId()
+	c.req.Volume = e.GetVolume()
+	if !plan.Replaces {
 		return nil
 	}
 	text := fmt.Sprintf("%s will be restored to %s. ", clean(plan.Name), c.app.minute(e.GetAtMs()))
@@ -230,7 +234,8 @@ free space: the trash shrinks automatically when a volume fills up.`,
 }
 
 func (c *cmdTrashEmpty) run(ctx context.Context, cl *client.Client, args []string) error {
-	if c.req.Entries = args; !c.yes {
+	c.req.Entries = args
+	if !c.yes {
 		if err := c.confirm(ctx, cl); err != nil {
 			return err
 		}

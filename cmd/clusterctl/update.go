@@ -112,7 +112,9 @@ func (c *cmdUpdateRun) run(ctx context.Context, cl *client.Client, args []string
 // follow waits until an update has ended, and prints its progress. clusterd on this node may
 // not answer for a while, because the update may restart it.
 func (c *cmdUpdateRun) follow(ctx context.Context, cl *client.Client, u *apipb.UpdateInfo) error {
-	id, said, silent := u.Id, map[string]string{}, false
+	id := u.Id
+	said := map[string]string{}
+	silent := false
 	tick := time.NewTicker(updateInterval)
 	defer tick.Stop()
 	for {

@@ -23,7 +23,9 @@ func updating(state, why string) *apipb.UpdateInfo {
 	case "done":
 		u.Nodes[1].Step, u.EndedMs = "done", 1_800_000_200_000
 	default:
-		u.Nodes[1].Exit, u.Nodes[1].Output, u.EndedMs = 100, "Reading package lists...\nE: no space left on device\n", 1_800_000_200_000
+		u.Nodes[1].Exit = 100
+		u.Nodes[1].Output = "Reading package lists...\nE: no space left on device\n"
+		u.EndedMs = 1_800_000_200_000
 	}
 	return u
 }

@@ -95,7 +95,8 @@ func (c *cmdUserAdd) run(ctx context.Context, cl *client.Client, args []string) 
 	if err != nil {
 		return err
 	}
-	if m := res.Msg; c.app.asJSON() && c.out == "" {
+	m := res.Msg
+	if c.app.asJSON() && c.out == "" {
 		return c.app.printJSON(accessJSON{
 			m.Cluster, m.Address, append([]string{}, m.Nodes...), string(m.Ca), string(m.Certificate), string(m.Key),
 		})

@@ -188,7 +188,8 @@ func (c *cmdUserSet) run(ctx context.Context, cl *client.Client, args []string) 
 	case c.req.Disabled == nil && !c.req.RemoveSecondFactor && !c.req.Unlock && !c.password.given():
 		return usage("nothing to change: give --role, --ask-password, --remove-second-factor, --unlock, --disable or --enable")
 	}
-	if c.req.Name = args[0]; c.password.given() {
+	c.req.Name = args[0]
+	if c.password.given() {
 		password, err := c.password.read(ctx, c.app)
 		if err != nil {
 			return err

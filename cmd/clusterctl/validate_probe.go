@@ -92,7 +92,9 @@ func (p *prober) run(ctx context.Context) {
 	defer p.cleanUp(ctx)
 	at, err := p.start(ctx)
 	if err != nil {
-		c.Result, c.Text, c.Advice = "failed", "the probe guest does not run: "+err.Error(), "See `clusterctl events`."
+		c.Result = "failed"
+		c.Text = "the probe guest does not run: " + err.Error()
+		c.Advice = "See `clusterctl events`."
 		p.add(c)
 		return
 	}

@@ -132,7 +132,9 @@ func (c *cmdVMDiskAdd) run(ctx context.Context, cl *client.Client, args []string
 		return usage("--size %s is less than 1 MiB: add a unit, as in 20GiB", c.size.String())
 	}
 	c.disk.NoBackup = !c.backup
-	c.disk.Size, c.disk.MaxIops, c.disk.MaxThroughput = int64(c.size), c.limits.iops.orZero(), c.limits.throughput.orZero()
+	c.disk.Size = int64(c.size)
+	c.disk.MaxIops = c.limits.iops.orZero()
+	c.disk.MaxThroughput = c.limits.throughput.orZero()
 	return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_AddDisk{AddDisk: &c.disk}},
 		"%[2]s was added to %[1]s.")
 }

@@ -283,7 +283,8 @@ func (c *cmdVMImport) finishCheck(plans []*apipb.VmImportResponse) error {
 	var needs []string
 	for i, plan := range plans {
 		for _, need := range plan.Needs {
-			if need = clean(need); len(plans) > 1 {
+			need = clean(need)
+			if len(plans) > 1 {
 				need = clean(plan.Name) + ": " + need
 			}
 			needs = append(needs, need)

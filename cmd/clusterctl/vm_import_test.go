@@ -19,7 +19,11 @@ func importFromAppliance(r *apipb.VmImportRequest) (*connect.Response[apipb.VmIm
 	case r.Files[0] == "full.ova" && r.Vm == "database" && !r.Check:
 		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("Volume1 is full"))
 	}
-	res.Name, res.Volume, res.Folder, res.MemoryMib, res.Cpus = r.Vm, "Volume1", "/ClusterStorage/Volume1/"+r.Vm, 1024, 1
+	res.Name = r.Vm
+	res.Volume = "Volume1"
+	res.Folder = "/ClusterStorage/Volume1/" + r.Vm
+	res.MemoryMib = 1024
+	res.Cpus = 1
 	res.Firmware, res.Clock = "bios", r.Hardware.GetClock()
 	return connect.NewResponse(res), nil
 }

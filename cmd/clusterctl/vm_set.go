@@ -54,7 +54,8 @@ Disks and NICs have their own commands: vm disk and vm nic.`,
 			if err != nil {
 				return err
 			}
-			if name = c.name; proto.Size(set) == 0 && c.app.asJSON() {
+			name = c.name
+			if proto.Size(set) == 0 && c.app.asJSON() {
 				return c.app.printJSON(joined{map[string]string{"name": name}, message(&apipb.VmChangeResponse{})})
 			}
 			if !c.app.asJSON() {

@@ -143,7 +143,9 @@ func (c *cmdVMStop) ask(
 			// The guest's time counts from the request, and part of it passed while the question was open.
 			q.TimeoutMs, q.WaitMs = max(q.TimeoutMs, c.app.now().Sub(began).Milliseconds())+first, first
 		case "cut":
-			q.Hard, q.AskMs, q.TimeoutMs = true, 0, 0
+			q.Hard = true
+			q.AskMs = 0
+			q.TimeoutMs = 0
 		default: // the prompt timed out
 			q.AskMs = 0
 		}

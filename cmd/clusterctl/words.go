@@ -113,7 +113,8 @@ func (v boolValue) Set(text string) error {
 // usual notations.
 func readFlags(cmd *cobra.Command) {
 	read := func(f *pflag.Flag) {
-		switch list, has := wordLists[f.Name]; f.Value.Type() {
+		list, has := wordLists[f.Name]
+		switch f.Value.Type() {
 		case "duration":
 			f.Value = timeValue{f.Value}
 			if f.DefValue == "0s" {

@@ -112,7 +112,9 @@ func logger(level string) (*zap.Logger, error) {
 		return nil, fmt.Errorf("log-level %q: must be debug, info, warn or error", level)
 	}
 	c := zap.NewProductionConfig()
-	c.Encoding, c.Level, c.Sampling = "console", zap.NewAtomicLevelAt(l), nil
+	c.Encoding = "console"
+	c.Level = zap.NewAtomicLevelAt(l)
+	c.Sampling = nil
 	c.EncoderConfig.EncodeTime = zapcore.RFC3339NanoTimeEncoder
 	c.DisableStacktrace = true
 	return c.Build()

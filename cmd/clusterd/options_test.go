@@ -219,7 +219,8 @@ func TestFileAsPeopleWriteIt(t *testing.T) {
 	if opt, err = options([]string{"--config", name, "--accel", "KVM"}); err != nil {
 		t.Fatal(err)
 	}
-	if opt.EnsureDefaults(); opt.Accel != "kvm" {
+	opt.EnsureDefaults()
+	if opt.Accel != "kvm" {
 		t.Errorf("Accel with --accel KVM = %q, want kvm", opt.Accel)
 	}
 }

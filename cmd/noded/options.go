@@ -76,7 +76,9 @@ func options(args []string) (allOptions, *zap.Logger, error) {
 		}
 	}
 	c := zap.NewProductionConfig()
-	c.Encoding, c.Level, c.Sampling = "console", zap.NewAtomicLevelAt(level), nil
+	c.Encoding = "console"
+	c.Level = zap.NewAtomicLevelAt(level)
+	c.Sampling = nil
 	c.EncoderConfig.EncodeTime = zapcore.RFC3339NanoTimeEncoder
 	c.DisableStacktrace = true
 	log, err := c.Build()
@@ -122,7 +124,9 @@ func merge(f, under file) file {
 	fill(&f.Storage, under.Storage)
 	fill(&f.Listen, under.Listen)
 	fill(&f.LogLevel, under.LogLevel)
-	f.Initiator, f.Realtime, f.Watchdog = under.Initiator, under.Realtime, under.Watchdog
+	f.Initiator = under.Initiator
+	f.Realtime = under.Realtime
+	f.Watchdog = under.Watchdog
 	return f
 }
 

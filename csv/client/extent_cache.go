@@ -55,7 +55,8 @@ func (c extentCache) get(from, to uint64) (out []volume.Extent, ok bool) {
 		if !ok {
 			return nil, false
 		}
-		if from = stop; out == nil {
+		from = stop
+		if out == nil {
 			out = part
 		} else {
 			out = append(out, part...)

@@ -125,7 +125,9 @@ func cancelOf(k *call) *csvpb.ToCoordinator {
 func (c *Client) connect() {
 	for c.ctx.Err() == nil {
 		c.mu.Lock()
-		addr, changed, idle := c.link.addr, c.link.changed, c.link.evicted || c.link.closing
+		addr := c.link.addr
+		changed := c.link.changed
+		idle := c.link.evicted || c.link.closing
 		c.mu.Unlock()
 		if addr == "" || idle {
 			select {
@@ -160,7 +162,9 @@ func (c *Client) runConnection(addr string) error {
 	defer stop()
 	ended := make(chan struct{})
 	c.mu.Lock()
-	c.link.conn, c.link.ended, c.link.out = conn, ended, nil
+	c.link.conn = conn
+	c.link.ended = ended
+	c.link.out = nil
 	hello := c.hello()
 	if c.link.addr != addr {
 		_ = conn.Close()

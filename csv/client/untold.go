@@ -130,7 +130,9 @@ func (c *Client) persistWrite(ino, batch uint64, es []volume.Extent, size, mtime
 		c.o.Keep.Written(batch, w)
 	}
 	for _, e := range es {
-		w.File, w.Phys, w.N = e.File, e.Phys, e.N
+		w.File = e.File
+		w.Phys = e.Phys
+		w.N = e.N
 		c.o.Keep.Written(batch, w)
 	}
 }

@@ -41,7 +41,8 @@ func (c *Coordinator) freeProvisionalLocked() bool {
 		if err != nil { // the file was removed, which freed its space
 			c.log.Debug("failed to free preallocated space", zap.Uint64("inode", ino), zap.Error(err))
 		}
-		if c.provisional[ino] = rest; rest.From >= rest.To {
+		c.provisional[ino] = rest
+		if rest.From >= rest.To {
 			delete(c.provisional, ino)
 		}
 		c.changedLocked()

@@ -90,7 +90,9 @@ type record struct {
 
 func (r record) encode() []byte {
 	b := make([]byte, recordSize)
-	b[0], b[1], b[2] = r.kind, r.class, r.typ
+	b[0] = r.kind
+	b[1] = r.class
+	b[2] = r.typ
 	binary.LittleEndian.PutUint32(b[4:], r.pid)
 	for i, n := range []uint64{r.ino, r.id, r.origin, uint64(r.start), uint64(r.end), uint64(r.time)} {
 		binary.LittleEndian.PutUint64(b[8+8*i:], n)

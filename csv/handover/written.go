@@ -36,7 +36,8 @@ func (h *File) noteWritten(n batchedWrite) {
 // noteRecorded applies a record of kind recorded.
 func (h *File) noteRecorded(ino, batch uint64) {
 	ns := slices.DeleteFunc(h.written[ino], func(n batchedWrite) bool { return n.batch <= batch })
-	if h.written[ino] = ns; len(ns) == 0 {
+	h.written[ino] = ns
+	if len(ns) == 0 {
 		delete(h.written, ino)
 	}
 }

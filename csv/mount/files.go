@@ -176,7 +176,9 @@ func lockOf(in *fuse.LkIn) csv.Lock {
 		Ino: in.NodeId, Owner: csv.Owner{Owner: in.Owner}, Start: int64(in.Lk.Start), End: int64(in.Lk.End), PID: in.Lk.Pid,
 	}
 	if in.LkFlags&fuseFlock != 0 {
-		l.Class, l.Start, l.End = csv.WholeFile, 0, csv.MaxOffset
+		l.Class = csv.WholeFile
+		l.Start = 0
+		l.End = csv.MaxOffset
 	}
 	if l.End < 0 {
 		l.End = csv.MaxOffset

@@ -120,8 +120,15 @@ func status(err error) fuse.Status {
 const sector = 512
 
 func fillAttr(i *csvpb.Inode, a *fuse.Attr) {
-	a.Ino, a.Size, a.Blocks, a.Blksize = i.Ino, uint64(i.Size), i.Blocks*(65536/sector), 4096
-	a.Mode, a.Nlink, a.Uid, a.Gid, a.Rdev = i.Mode, i.Nlink, i.Uid, i.Gid, i.Rdev
+	a.Ino = i.Ino
+	a.Size = uint64(i.Size)
+	a.Blocks = i.Blocks * (65536 / sector)
+	a.Blksize = 4096
+	a.Mode = i.Mode
+	a.Nlink = i.Nlink
+	a.Uid = i.Uid
+	a.Gid = i.Gid
+	a.Rdev = i.Rdev
 	a.Atime, a.Atimensec = splitTime(i.Atime)
 	a.Mtime, a.Mtimensec = splitTime(i.Mtime)
 	a.Ctime, a.Ctimensec = splitTime(i.Ctime)
@@ -215,8 +222,12 @@ func (f *fileSystem) StatFs(_ <-chan struct{}, _ *fuse.InHeader, out *fuse.Statf
 		return status(err)
 	}
 	const unit = 4096
-	out.Bsize, out.Frsize, out.NameLen = unit, unit, 255
-	out.Blocks, out.Bfree, out.Bavail = uint64(size/unit), uint64(free/unit), uint64(free/unit)
+	out.Bsize = unit
+	out.Frsize = unit
+	out.NameLen = 255
+	out.Blocks = uint64(size / unit)
+	out.Bfree = uint64(free / unit)
+	out.Bavail = uint64(free / unit)
 	out.Files, out.Ffree = 1<<32, 1<<32
 	return fuse.OK
 }

@@ -90,7 +90,9 @@ func TestNamesAreCoherent(t *testing.T) {
 	for step := range 2000 {
 		m.change(m.nodes[m.r.IntN(len(m.nodes))])
 		for range 3 {
-			c, dir, name := m.nodes[m.r.IntN(len(m.nodes))], m.dir(), fmt.Sprint(m.r.IntN(6))
+			c := m.nodes[m.r.IntN(len(m.nodes))]
+			dir := m.dir()
+			name := fmt.Sprint(m.r.IntN(6))
 			i, err := c.Lookup(dir, name)
 			switch want := m.of[dir][name]; {
 			case want == 0 && errors.Is(err, syscall.ENOENT):

@@ -322,7 +322,8 @@ func TestWaitForALockEndsWithASignal(t *testing.T) {
 	must(t, syscall.Flock(int(f.Fd()), syscall.LOCK_EX))
 	// flock(1) interrupts its wait with a timer signal.
 	waiter := exec.Command("flock", "--timeout", "0.2", "--conflict-exit-code", "7", filepath.Join(b.dir, "x"), "true")
-	if out, err := waiter.CombinedOutput(); waiter.ProcessState.ExitCode() != 7 {
+	out, err := waiter.CombinedOutput()
+	if waiter.ProcessState.ExitCode() != 7 {
 		t.Errorf("flock --timeout on a locked file = %v, want exit status 7; output: %s", err, out)
 	}
 }

@@ -43,7 +43,9 @@ func (w *world) open(who string) disk.Device {
 func (w *world) after(n int, die func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.left, w.die, w.fired = n, die, make(chan struct{})
+	w.left = n
+	w.die = die
+	w.fired = make(chan struct{})
 }
 
 // do executes one I/O, unless the handle's user has crashed.

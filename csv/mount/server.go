@@ -145,7 +145,8 @@ func (s *server) receive() (err error) {
 		defer s.batch.Send()
 		s.hasStarted = false
 		for n := 1; err == nil && s.readable(); n++ {
-			if buffer, err = s.receiveOne(buffer); n%maxBatch == 0 {
+			buffer, err = s.receiveOne(buffer)
+			if n%maxBatch == 0 {
 				s.batch.Send()
 			}
 		}

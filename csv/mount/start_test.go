@@ -74,17 +74,20 @@ func TestOnlyPlainTransfersAreStarted(t *testing.T) {
 		data := bytes.Repeat([]byte{byte(i + 1)}, c.n)
 		copy(want[c.off:], data)
 		_, err := f.WriteAt(data, int64(c.off))
-		if must(t, err); s.started.Load()-before != c.started {
+		must(t, err)
+		if s.started.Load()-before != c.started {
 			t.Errorf("%s: the write started %d transfers, want %d", c.what, s.started.Load()-before, c.started)
 		}
 	}
 	before, got := s.started.Load(), make([]byte, 4096)
 	_, err := f.ReadAt(got, 0)
-	if must(t, err); !bytes.Equal(got, want[:4096]) || s.started.Load() != before+1 {
+	must(t, err)
+	if !bytes.Equal(got, want[:4096]) || s.started.Load() != before+1 {
 		t.Errorf("ReadAt started %d transfers, want 1 that returns the written data", s.started.Load()-before)
 	}
 	got, err = os.ReadFile(filepath.Join(r.mount(2).dir, "disk"))
-	if must(t, err); !bytes.Equal(got, want) {
+	must(t, err)
+	if !bytes.Equal(got, want) {
 		t.Error("another node read other data than was written")
 	}
 	if traffic := r.nodes[1].m.Traffic(); traffic.Reads.Bytes != 4096 || traffic.Writes.Bytes != 8192+4096+512+50+8192 {
@@ -104,7 +107,8 @@ func TestStartedTransferThatFails(t *testing.T) {
 	must(t, err)
 	s.fails <- disk.ErrPathLost
 	_, err = f.ReadAt(got, 0)
-	if must(t, err); !bytes.Equal(got, data) || len(s.fails) > 0 {
+	must(t, err)
+	if !bytes.Equal(got, data) || len(s.fails) > 0 {
 		t.Error("transfers were not repeated after a lost path")
 	}
 }
@@ -120,10 +124,13 @@ func TestWriteWithoutPrivilegesIsStartedUnlessItDropsSetID(t *testing.T) {
 		must(t, err)
 		before := s.started.Load()
 		dd := exec.Command("dd", "if=/dev/zero", "bs=4096", "count=2", "status=none")
-		dd.Stdout, dd.Dir, dd.SysProcAttr = f, "/", &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+		dd.Stdout = f
+		dd.Dir = "/"
+		dd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 		must(t, dd.Run())
 		info, err := f.Stat()
-		if must(t, err); info.Mode() != 0o777 || s.started.Load()-before != started {
+		must(t, err)
+		if info.Mode() != 0o777 || s.started.Load()-before != started {
 			t.Errorf("mode %v: after the writes, mode = %v with %d started transfers; want 0777 with %d",
 				mode, info.Mode(), s.started.Load()-before, started)
 		}

@@ -59,7 +59,8 @@ func TestSpaceWithinAFileIsReturned(t *testing.T) {
 			got := make([]byte, len(data))
 			for _, island := range islands {
 				_, err := other.Read(ino, got, island+2*mib-int64(len(data)))
-				if must(t, err); !bytes.Equal(got, data) {
+				must(t, err)
+				if !bytes.Equal(got, data) {
 					t.Errorf("the end of the data at %d was lost", island)
 				}
 			}

@@ -39,7 +39,8 @@ func (v *Volume) Allocate(ino, from, to uint64, ahead bool) (Inode, error) {
 		if err := v.fillHole(&i, from, e.File, ahead); err != nil {
 			return i, err
 		}
-		if from = e.end(); e.provisional && !ahead {
+		from = e.end()
+		if e.provisional && !ahead {
 			e.provisional = false
 			v.replace(ino, e.File, e.end(), []Extent{e})
 			v.endOp()

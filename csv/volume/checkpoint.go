@@ -82,7 +82,9 @@ func (v *Volume) snapshot() (*Snapshot, error) {
 		if l.block != 0 {
 			s.replaced = append(s.replaced, l.block)
 		}
-		l.block, l.gen, l.dirty = block, s.root.gen, false
+		l.block = block
+		l.gen = s.root.gen
+		l.dirty = false
 		s.leaves = append(s.leaves, placedLeaf{l.snapshot(), block})
 	}
 	s.index = v.tree.encodeIndex()
@@ -163,7 +165,9 @@ func (v *Volume) WriteCheckpoint(ctx context.Context, s *Snapshot) error {
 // EndCheckpoint records that a snapshot is durable, so that the blocks and the part of the journal that it
 // replaces can be reused.
 func (v *Volume) EndCheckpoint(s *Snapshot) {
-	v.gen, v.index, v.replacedBlocks = s.root.gen, s.root.index, 0
+	v.gen = s.root.gen
+	v.index = s.root.index
+	v.replacedBlocks = 0
 	v.log.used -= s.journalBytes
 	for _, b := range s.replaced {
 		v.space.release(run{b, 1})

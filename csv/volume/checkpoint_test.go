@@ -44,7 +44,8 @@ type backgroundWriter struct {
 func (w *backgroundWriter) change() {
 	first, remove := w.rnd.Uint64N(400), w.rnd.IntN(4) == 0
 	for n := range w.rnd.Uint64N(30) + 1 {
-		if k := key(prefixResult, 1, first+n); remove {
+		k := key(prefixResult, 1, first+n)
+		if remove {
 			w.v.del(k)
 		} else {
 			w.v.put(k, slices.Repeat([]byte{byte(w.rnd.Uint32())}, 3000))
@@ -96,7 +97,8 @@ func TestCrashWhileCheckpointsOverlap(t *testing.T) {
 	w := &backgroundWriter{rnd: rand.New(rand.NewPCG(1, 4))}
 	for epoch := range uint64(30) {
 		v, err := TakeOver(background, &fuse{Device: dev, left: w.rnd.IntN(8 << (epoch % 6))}, epoch+1, backwards)
-		if w.v, w.snapshot = v, nil; err == nil {
+		w.v, w.snapshot = v, nil
+		if err == nil {
 			w.durable = contents(v)
 		}
 		for err == nil {

@@ -76,7 +76,9 @@ func TestDamageAnywhereInMetadata(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, want, rnd := &rig{t: t, dev: mem, v: v}, model{}, rand.New(rand.NewPCG(seed, 6))
+		r := &rig{t: t, dev: mem, v: v}
+		want := model{}
+		rnd := rand.New(rand.NewPCG(seed, 6))
 		last := v.log.pos // where the last record begins
 		for n := range 240 {
 			if err := r.step(rnd, want); err != nil {

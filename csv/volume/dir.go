@@ -186,7 +186,9 @@ func (v *Volume) Link(ino, dir uint64, name string, now int64) (Inode, error) {
 	}
 	defer v.endOp()
 	i.Nlink++
-	i.Ctime, d.Mtime, d.Ctime = now, now, now
+	i.Ctime = now
+	d.Mtime = now
+	d.Ctime = now
 	v.putInode(i)
 	v.putInode(d)
 	v.putEntry(dir, name, i)

@@ -130,7 +130,8 @@ func (v *Volume) Shrink(ino uint64, size, now int64) (i Inode, done bool, err er
 	defer v.endOp()
 	freed, from, done := v.freeFrom(ino, Blocks(size))
 	i.Blocks -= freed
-	if i.Size = size; !done {
+	i.Size = size
+	if !done {
 		i.Size = max(size, int64(from)*BlockSize)
 	}
 	i.Mtime, i.Ctime = now, now

@@ -62,7 +62,8 @@ func (v *Volume) Sessions() []Session {
 		}
 		node, ok := keyNum(k, 0)
 		d := &decoder{b: val}
-		if s := (Session{node, d.u64()}); ok && d.err == nil {
+		s := (Session{node, d.u64()})
+		if ok && d.err == nil {
 			out = append(out, s)
 		}
 		return true

@@ -83,7 +83,9 @@ func decodeLabel(buf []byte) (Label, error) {
 	l := Label{UUID: h.volume, Large: v == largeVersion}
 	maxSize, _ := l.limits()
 	l.Name, l.Cluster = string(d.bytes()), string(d.bytes())
-	l.Size, l.Journal, l.Created = int64(d.u64()), int64(d.u64()), int64(d.u64())
+	l.Size = int64(d.u64())
+	l.Journal = int64(d.u64())
+	l.Created = int64(d.u64())
 	if d.err != nil || l.Size < MinSize || l.Size > maxSize || l.Journal < minJournal ||
 		l.Journal > maxJournal || l.Journal%metaAlign != 0 || l.Journal > l.Size/2 {
 		return Label{}, fmt.Errorf("label: %w", errCorrupt)

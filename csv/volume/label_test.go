@@ -29,7 +29,9 @@ func TestGrownLUNWithADamagedLabel(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r, m, rnd := &rig{t: t, dev: mem, v: v}, model{}, rand.New(rand.NewPCG(2, 2))
+			r := &rig{t: t, dev: mem, v: v}
+			m := model{}
+			rnd := rand.New(rand.NewPCG(2, 2))
 			for range 60 {
 				if err := r.step(rnd, m); err != nil {
 					t.Fatal(err)

@@ -197,7 +197,9 @@ func TestNamesOfOneInode(t *testing.T) {
 	if _, err := v.Rename(dir.Ino, "g", RootIno, "l", RenameExchange, 5); err != nil {
 		t.Fatal(err)
 	}
-	mode, uid, mtime := uint32(0o600|syscall.S_IFDIR), uint32(7), int64(99)
+	mode := uint32(0o600 | syscall.S_IFDIR)
+	uid := uint32(7)
+	mtime := int64(99)
 	if _, err := v.SetAttr(file.Ino, Change{Mode: &mode, UID: &uid, GID: &uid, Atime: &mtime, Mtime: &mtime}, 6); err != nil {
 		t.Fatal(err)
 	}

@@ -104,7 +104,9 @@ func (v *Volume) readTree(ctx context.Context, r root) ([][]byte, error) {
 			return nil, fmt.Errorf("leaf in block %d is out of order: %w", l.block, errCorrupt)
 		}
 	}
-	v.gen, v.index, v.tree = r.gen, r.index, &tree{leaves: leaves}
+	v.gen = r.gen
+	v.index = r.index
+	v.tree = &tree{leaves: leaves}
 	return index, nil
 }
 

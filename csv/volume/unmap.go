@@ -153,7 +153,8 @@ func (v *Volume) ClaimForUnmap(sender csv.UnmapSender, limits disk.UnmapLimits, 
 	for found < min(bytes, spare/2) && len(ranges) < claimRanges && searched < searchBlocks*BlockSize {
 		region, wasFreed := v.space.freed.next()
 		if !wasFreed {
-			if region = v.unmap.sweep; v.unmap.unswept == 0 {
+			region = v.unmap.sweep
+			if v.unmap.unswept == 0 {
 				break
 			}
 		}
@@ -163,7 +164,9 @@ func (v *Volume) ClaimForUnmap(sender csv.UnmapSender, limits disk.UnmapLimits, 
 		if size > spare {
 			break
 		}
-		ranges, found, searched = next, size, searched+area.Length
+		ranges = next
+		found = size
+		searched = searched + area.Length
 		if wasFreed {
 			v.space.freed.remove(region)
 		} else {

@@ -100,7 +100,9 @@ func TestCrashWhileGrowingPastVersion1(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, m, rnd := &rig{t: t, dev: dev, v: v}, model{}, rand.New(rand.NewPCG(1, 3))
+		r := &rig{t: t, dev: dev, v: v}
+		m := model{}
+		rnd := rand.New(rand.NewPCG(1, 3))
 		for n := 0; n < 10 && err == nil; n++ {
 			err = r.step(rnd, m)
 		}

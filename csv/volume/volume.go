@@ -177,7 +177,9 @@ func (v *Volume) endOp() {
 
 // dropPending discards the pending changes after a checkpoint has made them durable.
 func (v *Volume) dropPending() {
-	v.txn, v.marks, v.ordered = nil, nil, false
+	v.txn = nil
+	v.marks = nil
+	v.ordered = false
 	for _, r := range v.freed {
 		v.space.release(r)
 	}

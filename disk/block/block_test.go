@@ -20,7 +20,10 @@ func TestHeaderLayout(t *testing.T) {
 
 func TestParseSense(t *testing.T) {
 	fixed := make([]byte, 18)
-	fixed[0], fixed[2], fixed[12], fixed[13] = 0x70, 6, 0x29, 0x01
+	fixed[0] = 0x70
+	fixed[2] = 6
+	fixed[12] = 0x29
+	fixed[13] = 0x01
 	for name, b := range map[string][]byte{"fixed": fixed, "descriptor": {0x72, 6, 0x29, 0x01, 0, 0, 0, 0}} {
 		if k, a, q := parseSense(b); k != 6 || a != 0x29 || q != 1 {
 			t.Errorf("parseSense(%s) = %x %x %x, want 6 29 1", name, k, a, q)

@@ -160,7 +160,9 @@ func (d *device) readKeys(o *opened, after uint64) error {
 	if gone && w.key == key {
 		w.key = 0 // from now on the user sees the target's own responses
 	}
-	w.generation, w.explained, w.completed = r.Generation, failures, w.begun
+	w.generation = r.Generation
+	w.explained = failures
+	w.completed = w.begun
 	return nil
 }
 

@@ -15,7 +15,9 @@ const maxAliases = maxPortals
 // at returns the options for the path with the given address.
 func (o Options) at(address string) Options {
 	if portal, target, lun, err := ParseURL(address); err == nil {
-		o.Portal, o.Target, o.LUN = portal, target, lun
+		o.Portal = portal
+		o.Target = target
+		o.LUN = lun
 	} else {
 		o.Portal = address
 	}

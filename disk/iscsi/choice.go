@@ -62,7 +62,9 @@ func (h *health) recordResponse(now time.Time, access scsi.Access) {
 	h.trips = append(h.trips[max(0, len(h.trips)-samples+1):], now.Sub(h.asked))
 	copy(h.answered[:], h.answered[1:])
 	h.answered[overtakenBy-1] = h.asked
-	h.fault, h.access, h.asked = nil, access, time.Time{}
+	h.fault = nil
+	h.access = access
+	h.asked = time.Time{}
 }
 
 // fail records that the path does not lead to the LUN.

@@ -59,7 +59,11 @@ func (p path) EndSession(ctx context.Context, name string) error {
 func (p path) endAt(ctx context.Context, name string, paths []destination) (err error) {
 	for _, to := range paths {
 		o := p.options()
-		o.InitiatorName, o.Portal, o.Target, o.LUN, o.route = name, to.portal, to.target, to.lun, nil
+		o.InitiatorName = name
+		o.Portal = to.portal
+		o.Target = to.target
+		o.LUN = to.lun
+		o.route = nil
 		err = errors.Join(err, reinstate(ctx, o))
 	}
 	return err

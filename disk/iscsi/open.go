@@ -69,7 +69,9 @@ func unit(ctx context.Context, s *session, number int) (path, error) {
 // Discover asks a portal for its targets (SendTargets). It requires InitiatorName, and also uses CHAP,
 // Timeout and Log.
 func Discover(ctx context.Context, portal string, o Options) ([]Target, error) {
-	o.URL, o.Portal, o.Target = "", portal, ""
+	o.URL = ""
+	o.Portal = portal
+	o.Target = ""
 	o.Purpose += unique()
 	if err := o.check(false); err != nil {
 		return nil, err

@@ -112,7 +112,9 @@ func (o *Options) EnsureDefaults() error {
 		if err != nil {
 			return err
 		}
-		o.Portal, o.Target, o.LUN = portal, target, lun
+		o.Portal = portal
+		o.Target = target
+		o.LUN = lun
 	}
 	if o.Portal != "" {
 		portal, err := ReadPortal(o.Portal)

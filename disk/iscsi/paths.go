@@ -239,7 +239,9 @@ func (r *router) selectFirstPath(now, began time.Time, first *time.Time, remembe
 	if now.Sub(*first) < compareFor && slices.ContainsFunc(r.paths, awaited) {
 		return false, nil
 	}
-	r.unit, r.used, r.planned = r.seen[model], to, true
+	r.unit = r.seen[model]
+	r.used = to
+	r.planned = true
 	for _, h := range r.paths {
 		if h.works() && !r.leads(h, r.unit) {
 			h.fail(r.foreign(h))
@@ -281,7 +283,8 @@ func (r *router) faults() error {
 func (r *router) next() destination {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now := time.Now(); !r.planned {
+	now := time.Now()
+	if !r.planned {
 		r.used.dropped = now
 		if to := best(r.paths, now, anyPath); to != nil && to != r.used {
 			r.use(move{to: to, why: "its session was lost"}, now)
@@ -308,7 +311,9 @@ func (r *router) wants(address string) bool {
 func (r *router) use(m move, now time.Time) {
 	r.o.Log.Info("switching to another path to the LUN", zap.String("lun", r.name), zap.String("from", r.used.portal),
 		zap.String("to", m.to.portal), zap.String("reason", m.why))
-	r.used, r.planned, r.moved = m.to, true, now
+	r.used = m.to
+	r.planned = true
+	r.moved = now
 }
 
 // steer switches the data session to another path when necessary.
@@ -423,7 +428,9 @@ func (r *router) Paths() (out []disk.Path) {
 		case !h.works():
 			p.State = disk.PathConnecting
 		default:
-			p.State, p.Access, p.Latency = disk.PathReady, string(h.access), h.latency()
+			p.State = disk.PathReady
+			p.Access = string(h.access)
+			p.Latency = h.latency()
 		}
 		if p.State == disk.PathLost && !r.reached[h.portal] {
 			p.State = disk.PathUnreached

@@ -52,7 +52,8 @@ func awaitStates(t *testing.T, l disk.LUN, want ...disk.PathState) (active strin
 	wait.For(t, fmt.Sprint("the paths are ", want), func() bool {
 		var states []disk.PathState
 		for _, p := range disk.PathsOf(l) {
-			if states = append(states, p.State); p.State == disk.PathActive {
+			states = append(states, p.State)
+			if p.State == disk.PathActive {
 				active = p.Portal
 			}
 		}

@@ -168,7 +168,10 @@ func (s *session) prepareLogin() (goOn func() bool) {
 	to := r.next()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.to, s.o.Portal, s.o.Target, s.o.LUN = to, to.portal, to.target, to.lun
+	s.to = to
+	s.o.Portal = to.portal
+	s.o.Target = to.target
+	s.o.LUN = to.lun
 	return func() bool { return s.watch(time.Now()) && r.wants(to.address) }
 }
 

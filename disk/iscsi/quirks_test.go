@@ -61,7 +61,9 @@ func writeAndReadBack(t *testing.T, g *disk.Guard) {
 	for i := range 16 {
 		writers.Go(func() {
 			for _, size := range []int{1 << 20, 512, 4096, 300 << 10} {
-				want, got, at := make([]byte, size), make([]byte, size), int64(i)<<20
+				want := make([]byte, size)
+				got := make([]byte, size)
+				at := int64(i) << 20
 				_, _ = rand.NewChaCha8([32]byte{byte(i), byte(size >> 9)}).Read(want)
 				if err := errors.Join(g.WriteAt(ctx, want, at), g.ReadAt(ctx, got, at)); err != nil || !bytes.Equal(got, want) {
 					t.Errorf("write and read of %d bytes at %d: %v, equal: %v; want the same data", size, at, err, bytes.Equal(got, want))
@@ -142,7 +144,8 @@ func TestResetBehindWaitingData(t *testing.T) {
 				if p.Opcode() != tgttest.OpR2T || asked.Add(1) > writes {
 					return p
 				}
-				if held = append(held, p...); asked.Load() < writes {
+				held = append(held, p...)
+				if asked.Load() < writes {
 					return nil
 				}
 				return held

@@ -59,7 +59,10 @@ func residual(flag byte) func(p, command tgttest.PDU) tgttest.PDU {
 // asResponse turns a PDU of the target into a SCSI Response with the status GOOD.
 func asResponse(p tgttest.PDU) tgttest.PDU {
 	p = p.WithData(nil)
-	p[0], p[flagsAt], p[responseAt], p[statusAt] = tgttest.OpResponse, final, 0, 0
+	p[0] = tgttest.OpResponse
+	p[flagsAt] = final
+	p[responseAt] = 0
+	p[statusAt] = 0
 	clear(p[36:48])
 	return p
 }
@@ -74,7 +77,8 @@ func sense(code, key byte) func(p, command tgttest.PDU) tgttest.PDU {
 func reject(counted bool) func(p, command tgttest.PDU) tgttest.PDU {
 	return onStatus(func(p, command tgttest.PDU) tgttest.PDU {
 		r := p.Unsolicited(tgttest.OpReject).WithData(command[:48])
-		if r[responseAt] = 0x09; !counted {
+		r[responseAt] = 0x09
+		if !counted {
 			r.SetWord(tgttest.AtExpCmdSN, command.Word(24))
 		}
 		return r

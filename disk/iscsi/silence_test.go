@@ -21,7 +21,9 @@ func TestCutCableIsNoticedBeforeTheTimeout(t *testing.T) {
 	_, o := startTargetWithoutRelay(t)
 	cable := tgttest.NewCable(t, o.Portal, 0)
 	core, logs := observer.New(zap.WarnLevel)
-	o.Portal, o.Log, o.Timeout = cable.Portal, zap.New(core), DefaultTimeout
+	o.Portal = cable.Portal
+	o.Log = zap.New(core)
+	o.Timeout = DefaultTimeout
 	l, err := Open(ctx, o)
 	must(t, err)
 	defer l.Close()

@@ -109,7 +109,8 @@ func TestStartedTransferTimesOut(t *testing.T) {
 	}
 	b[0] = 1
 	must(t, target.Resume())
-	if awaitPending(t, ctx, s, 0); b[0] != 1 {
+	awaitPending(t, ctx, s, 0)
+	if b[0] != 1 {
 		t.Error("an abandoned read changed its caller's buffer")
 	}
 

@@ -46,7 +46,8 @@ func TestMemoryOfAnAbandonedCommandIsTheCallers(t *testing.T) {
 	if !bytes.Equal(b, first) {
 		t.Error("an abandoned write sent what its caller put into the memory later")
 	}
-	if abandon(l.ReadAt, b, second); !bytes.Equal(b, second) {
+	abandon(l.ReadAt, b, second)
+	if !bytes.Equal(b, second) {
 		t.Error("an abandoned read changed its caller's memory")
 	}
 }

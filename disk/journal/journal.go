@@ -176,7 +176,8 @@ func (j *Journal) Append(ctx context.Context, record []byte) error {
 		return fmt.Errorf("append to journal: record of %d bytes, at most %d", len(record), MaxRecord)
 	}
 	buf := encode(j.buf[:0], record, j.seq, j.index)
-	if j.buf = buf; len(buf) > keptBuffer {
+	j.buf = buf
+	if len(buf) > keptBuffer {
 		j.buf = nil
 	}
 	if j.pos+int64(len(buf)) > j.areaSize() {
@@ -228,7 +229,10 @@ func (j *Journal) Compact(ctx context.Context, snapshot []byte, keep [][]byte) e
 	if err := j.dev.Flush(ctx); err != nil {
 		return j.fail("compact", err)
 	}
-	j.seq, j.pos, j.base, j.index = seq, int64(len(buf)), int64(len(buf)), uint64(len(keep)+1)
+	j.seq = seq
+	j.pos = int64(len(buf))
+	j.base = int64(len(buf))
+	j.index = uint64(len(keep) + 1)
 	j.erased = 0
 	return nil
 }

@@ -46,7 +46,8 @@ func (t Tree) LUNs() (out []LUN) {
 				continue
 			}
 			info := paths[0].describe()
-			if info.URL = byID + name; info.ID != "" && !slices.ContainsFunc(out, func(l LUN) bool { return l.ID == info.ID }) {
+			info.URL = byID + name
+			if info.ID != "" && !slices.ContainsFunc(out, func(l LUN) bool { return l.ID == info.ID }) {
 				out = append(out, LUN{info, d})
 			}
 		}

@@ -35,7 +35,9 @@ func (s *script) pass(c command, _ time.Duration) (status, error) {
 	case c.admin && c.dwords[0] == ofController:
 		c.data[520] = 0x20
 	case c.admin:
-		c.data[1], c.data[31], c.data[130] = 1, 0x7e, 9
+		c.data[1] = 1
+		c.data[31] = 0x7e
+		c.data[130] = 9
 	case c.opcode == opReport:
 		copy(c.data, s.report)
 	case c.effect == writing || len(c.data) == 0:

@@ -59,9 +59,15 @@ func TestFormatsAreReadAsTheyWereMade(t *testing.T) {
 	r := rand.New(rand.NewPCG(26, 3))
 	for range 2000 {
 		var b [identifySize]byte
-		blocks, index, shift, metadata := 1+r.Uint64N(1<<40), r.IntN(64), 9+r.IntN(5), r.IntN(2)*8
+		blocks := 1 + r.Uint64N(1<<40)
+		index := r.IntN(64)
+		shift := 9 + r.IntN(5)
+		metadata := r.IntN(2) * 8
 		binary.LittleEndian.PutUint64(b[:], blocks)
-		b[25], b[26], b[128+4*index], b[130+4*index] = byte(index), byte(index&0xf|index>>4<<5), byte(metadata), byte(shift)
+		b[25] = byte(index)
+		b[26] = byte(index&0xf | index>>4<<5)
+		b[128+4*index] = byte(metadata)
+		b[130+4*index] = byte(shift)
 		f, err := parseNamespace(&b)
 		if usable := metadata == 0 && (shift == 9 || shift == 12); usable != (err == nil) ||
 			usable && (f.size != int64(blocks<<shift) || f.blockSize != 1<<shift) {

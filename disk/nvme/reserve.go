@@ -82,7 +82,9 @@ func (n *namespace) persistent() bool { return n.abilities&1 != 0 }
 func (n *namespace) Capabilities(context.Context) (disk.Capabilities, error) {
 	c := disk.Capabilities{WriteCache: n.controller.cache, CacheReported: true, FUA: true, TaskAborted: true}
 	if n.reservable() == nil {
-		c.Reservations, c.PreemptAbort, c.Persist = true, true, n.persistent()
+		c.Reservations = true
+		c.PreemptAbort = true
+		c.Persist = n.persistent()
 		c.Types = []disk.Type{disk.WriteExclusive, disk.WriteExclusiveRegistrantsOnly}
 	}
 	return c, nil

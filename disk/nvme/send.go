@@ -76,7 +76,9 @@ func (n *namespace) runOnce(ctx context.Context, c command) error {
 	}
 	wait, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	t, own, done := &ticket{effect: c.effect}, c, make(chan error, 1)
+	t := &ticket{effect: c.effect}
+	own := c
+	done := make(chan error, 1)
 	own.data = slices.Clone(c.data)
 	select {
 	case n.slots <- struct{}{}:

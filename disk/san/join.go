@@ -66,7 +66,9 @@ func urlsOfOneIdentity(targets []Target) (groups [][]string) {
 		for _, l := range t.LUNs {
 			d := description{l.ID, l.Serial, l.Size}
 			if i, known := groupOf[d]; !known && l.ID != "" {
-				groupOf[d], targetOfFirst[d], groups = len(groups), t.IQN, append(groups, []string{l.URL})
+				groupOf[d] = len(groups)
+				targetOfFirst[d] = t.IQN
+				groups = append(groups, []string{l.URL})
 			} else if known && !iscsi.SameName(targetOfFirst[d], t.IQN) {
 				groups[i] = append(groups[i], l.URL)
 			}

@@ -91,7 +91,8 @@ func TestLUNsOfTheKernel(t *testing.T) {
 		!strings.Contains(w[1], "nvme0n3 is mounted at /srv") || !strings.Contains(w[2], `now the LUN "uuid.7"`) {
 		t.Errorf("Withheld = %q, want uuid.5, the mounted nvme0n3 and the device that is now uuid.7", w)
 	}
-	if slices.Sort(opened); !slices.Equal(opened, []string{"uuid.1", "uuid.4", "uuid.6"}) {
+	slices.Sort(opened)
+	if !slices.Equal(opened, []string{"uuid.1", "uuid.4", "uuid.6"}) {
 		t.Errorf("opened LUNs = %q, want uuid.1, uuid.4 and uuid.6", opened)
 	}
 	if url, err := s.Find(t.Context(), "uuid.1"); err != nil || url != "/dev/disk/by-id/nvme-uuid.1" {

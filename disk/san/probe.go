@@ -207,7 +207,10 @@ func (s *San) readyLocked(ctx context.Context, p *probe, r ProbeRequest) error {
 		lun.Close()
 		return err
 	}
-	p.lun, p.url, p.holds, p.chap = lun, r.URL, holds, s.CHAP(url)
+	p.lun = lun
+	p.url = r.URL
+	p.holds = holds
+	p.chap = s.CHAP(url)
 	return nil
 }
 

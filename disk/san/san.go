@@ -108,7 +108,9 @@ func Open(o Options) (*San, error) {
 		o.Holds = disk.ReadSignature
 	}
 	s := &San{opt: o, idle: ProbeIdle, book: iscsi.NewBook(o.StateDir)}
-	s.mu.probes, s.mu.opened, s.mu.joinTried = map[string]*probe{}, map[string]*opened{}, map[string]time.Time{}
+	s.mu.probes = map[string]*probe{}
+	s.mu.opened = map[string]*opened{}
+	s.mu.joinTried = map[string]time.Time{}
 	var err error
 	if s.name, err = initiatorName(o); err != nil {
 		return nil, err

@@ -51,8 +51,13 @@ func probeCapabilities(ctx context.Context, p *probe, r ProbeRequest) (ProbeResu
 		return ProbeResult{}, err
 	}
 	res, err := probeKeys(ctx, p, r)
-	res.Reservations, res.Persist, res.PreemptAbort, res.TaskAborted = caps.Reservations, caps.Persist, caps.PreemptAbort, caps.TaskAborted
-	res.CacheReported, res.WriteCache, res.FUA = caps.CacheReported, caps.WriteCache, caps.FUA
+	res.Reservations = caps.Reservations
+	res.Persist = caps.Persist
+	res.PreemptAbort = caps.PreemptAbort
+	res.TaskAborted = caps.TaskAborted
+	res.CacheReported = caps.CacheReported
+	res.WriteCache = caps.WriteCache
+	res.FUA = caps.FUA
 	return res, err
 }
 

@@ -109,7 +109,10 @@ func identity(b []byte) string {
 		if len(b) < 4+n {
 			break
 		}
-		set, assoc, kind, d := b[0]&0xf, b[1]>>4&3, b[1]&0xf, b[4:4+n]
+		set := b[0] & 0xf
+		assoc := b[1] >> 4 & 3
+		kind := b[1] & 0xf
+		d := b[4 : 4+n]
 		b = b[4+n:]
 		if assoc != 0 || n == 0 {
 			continue
@@ -153,7 +156,9 @@ func text(b []byte) string { return strings.TrimSpace(printable(b)) }
 func capacity(ctx context.Context, t Transport) (size int64, blockSize int, err error) {
 	buf := make([]byte, 32)
 	cdb := make([]byte, 16)
-	cdb[0], cdb[1], cdb[13] = 0x9e, 0x10, byte(len(buf))
+	cdb[0] = 0x9e
+	cdb[1] = 0x10
+	cdb[13] = byte(len(buf))
 	n, err := Run(ctx, t, "READ CAPACITY (16)", Command{CDB: cdb, Direction: In, Data: buf})
 	var last, bs uint64
 	switch {

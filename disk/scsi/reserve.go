@@ -112,7 +112,9 @@ func Reserve(ctx context.Context, t Transport, r disk.ReserveOut) error {
 		return fmt.Errorf("PERSISTENT RESERVE OUT: there is no service action %#02x", byte(r.Action))
 	}
 	cdb := make([]byte, 10)
-	cdb[0], cdb[1], cdb[2] = 0x5f, byte(r.Action), byte(r.Type)&0xf
+	cdb[0] = 0x5f
+	cdb[1] = byte(r.Action)
+	cdb[2] = byte(r.Type) & 0xf
 	cdb[8] = 24
 	p := make([]byte, 24)
 	binary.BigEndian.PutUint64(p, uint64(r.Key))

@@ -89,7 +89,10 @@ const (
 // takeover, after ABORTED COMMAND, and after unit attentions that callers need not see. name identifies the
 // command in errors.
 func Run(ctx context.Context, t Transport, name string, c Command) (int, error) {
-	attentions, aborts, busy, wait := 0, 0, 0, time.Duration(busyWait)*time.Millisecond
+	attentions := 0
+	aborts := 0
+	busy := 0
+	wait := time.Duration(busyWait) * time.Millisecond
 	for {
 		r, err := t.Do(ctx, c)
 		if err != nil {

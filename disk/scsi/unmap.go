@@ -26,7 +26,9 @@ var _ disk.Unmapper = (*Unit)(nil)
 func (u *Unit) UnmapLimits(ctx context.Context) (disk.UnmapLimits, error) {
 	capacity := make([]byte, 32)
 	cdb := make([]byte, 16)
-	cdb[0], cdb[1], cdb[13] = 0x9e, 0x10, byte(len(capacity))
+	cdb[0] = 0x9e
+	cdb[1] = 0x10
+	cdb[13] = byte(len(capacity))
 	n, err := Run(ctx, u.t, "READ CAPACITY (16)", Command{CDB: cdb, Direction: In, Data: capacity})
 	if err != nil && fatal(err) {
 		return disk.UnmapLimits{}, u.wrapError("read the provisioning of", err)
@@ -58,7 +60,9 @@ func parseUnmapLimits(capacity, limits, provisioning []byte, blockSize int64) (d
 	}
 	field := func(at int) int64 { return int64(binary.BigEndian.Uint32(limits[at:])) }
 	// 0xffffffff means that there is no limit. As a number of blocks, it also is the most that a range can have.
-	blocks, ranges, granule := field(16), field(20), max(1, field(24))
+	blocks := field(16)
+	ranges := field(20)
+	granule := max(1, field(24))
 	switch {
 	case blocks == 0 || ranges == 0:
 		return unsupported("the LUN allows no blocks in an UNMAP (VPD page 0xB0)")

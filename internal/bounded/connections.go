@@ -86,7 +86,9 @@ func (c *Connections) Close() {
 
 // evictLocked closes an older connection if the added one would exceed a limit.
 func (c *Connections) evictLocked(added *connection) {
-	perSource, total, most := map[netip.Prefix]int{}, 0, 0
+	perSource := map[netip.Prefix]int{}
+	total := 0
+	most := 0
 	for _, o := range c.open {
 		if o.trusted == added.trusted {
 			perSource[o.source]++

@@ -78,7 +78,9 @@ func measureAll(n *yaml.Node, t reflect.Type) error {
 				return fmt.Errorf("line %d: %s: %w", value.Line, n.Content[i].Value, err)
 			}
 			if is {
-				value.Value, value.Style, value.Tag = number, 0, ""
+				value.Value = number
+				value.Style = 0
+				value.Tag = ""
 			} else if err := measureAll(value, f.Type); err != nil {
 				return err
 			}

@@ -64,7 +64,9 @@ func checkVDIComplete(f io.ReaderAt, size int64, name string) error {
 		return err // QEMU reports a truncated header itself
 	}
 	little := binary.LittleEndian
-	data, block, blocks := uint64(little.Uint32(head[344:])), uint64(little.Uint32(head[376:])), uint64(little.Uint32(head[388:]))
+	data := uint64(little.Uint32(head[344:]))
+	block := uint64(little.Uint32(head[376:]))
+	blocks := uint64(little.Uint32(head[388:]))
 	if uint64(size) < data+block*blocks { // the operands have 32 bits, so this cannot overflow
 		return refuse("%s is incomplete: it has only %d bytes. Transfer it again", name, size)
 	}

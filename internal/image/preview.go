@@ -15,7 +15,8 @@ const PreviewSize = 4 << 20
 func Preview(start []byte) (size int64, head []byte) {
 	kind, _ := Of(bytes.NewReader(start), int64(len(start))) // reading from memory does not fail
 	const most = 1 << 52
-	switch little := binary.LittleEndian; {
+	little := binary.LittleEndian
+	switch {
 	case len(start) < sector:
 	case kind == Raw:
 		head = start[:min(len(start), HeadSize)]

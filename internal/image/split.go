@@ -73,7 +73,8 @@ func ReadVMDK(f io.ReaderAt, size int64) (*VMDK, error) {
 		line = strings.TrimSpace(line)
 		if vmdkAccess.MatchString(line) && !d.Embedded {
 			p, err := parsePart(line)
-			if d.Parts = append(d.Parts, p); err != nil {
+			d.Parts = append(d.Parts, p)
+			if err != nil {
 				return nil, err
 			} else if len(d.Parts) > MostParts {
 				return nil, refuse("the disk has more than %d files", MostParts)
@@ -81,7 +82,8 @@ func ReadVMDK(f io.ReaderAt, size int64) (*VMDK, error) {
 			continue
 		}
 		key, value, _ := strings.Cut(line, "=")
-		switch value = strings.Trim(value, " \t\""); strings.ToLower(strings.TrimSpace(key)) {
+		value = strings.Trim(value, " \t\"")
+		switch strings.ToLower(strings.TrimSpace(key)) {
 		case "cid":
 			d.ID = strings.ToLower(value)
 		case "parentcid":
@@ -108,13 +110,15 @@ func ReadVMDK(f io.ReaderAt, size int64) (*VMDK, error) {
 func readDescriptor(f io.ReaderAt, size int64) (text []byte, sectors int64, err error) {
 	head, err := read(f, 0, 1<<10)
 	at := int64(0)
-	switch little := binary.LittleEndian; {
+	little := binary.LittleEndian
+	switch {
 	case err != nil:
 		return nil, 0, err
 	case len(head) >= sector && bytes.HasPrefix(head, []byte("KDMV")):
 		const most = 1 << 48
 		sectors, at = int64(min(little.Uint64(head[12:]), most)), int64(min(little.Uint64(head[28:]), most))*sector
-		if size = min(int64(min(little.Uint64(head[36:]), most))*sector, maxDescriptorSize); at == 0 {
+		size = min(int64(min(little.Uint64(head[36:]), most))*sector, maxDescriptorSize)
+		if at == 0 {
 			return nil, 0, nil
 		}
 	case !describesVMDK(head) || size > maxDescriptorSize:

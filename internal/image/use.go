@@ -92,7 +92,8 @@ func Unpack(f io.ReaderAt, size int64, kind Kind, name string) string {
 	case "tar", "zip":
 		member := cmp.Or(findImageMember(f, size, kind), "MEMBER")
 		to = path.Base(member)
-		if command = "tar -xOf " + Quote(name) + " " + Quote(member); kind == "zip" {
+		command = "tar -xOf " + Quote(name) + " " + Quote(member)
+		if kind == "zip" {
 			command = "unzip -p " + Quote(name) + " " + Quote(member)
 		}
 	case "7z":

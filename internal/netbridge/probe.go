@@ -114,7 +114,8 @@ func (p Probe) Run(ctx context.Context) ([]*Interface, error) {
 			result := &Interface{Name: link.Attrs().Name, Uplink: uplink.Attrs().Name, Diverted: h.vlanInterfaces(uplink)}
 			results = append(results, result)
 			socket, err := openPacketSocket(link)
-			if result.Err = err; err != nil {
+			result.Err = err
+			if err != nil {
 				continue
 			}
 			prober := &prober{Probe: p, socket: socket, result: result, uplinkVLANs: h.vlans[uplink.Attrs().Index]}

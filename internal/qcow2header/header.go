@@ -68,7 +68,9 @@ func Parse(head []byte) (Header, error) {
 		head: head, extensions: version2Length,
 	}
 	if h.Version >= 3 {
-		h.IncompatibleFeatures, h.RefcountOrder, h.extensions = be.Uint64(head[72:]), be.Uint32(head[96:]), uint64(be.Uint32(head[100:]))
+		h.IncompatibleFeatures = be.Uint64(head[72:])
+		h.RefcountOrder = be.Uint32(head[96:])
+		h.extensions = uint64(be.Uint32(head[100:]))
 	}
 	return h, nil
 }

@@ -19,7 +19,8 @@ func (m *Monitor) QueryChains(ctx context.Context) (chains [][]string, err error
 		for ; n != nil && n.Name != ""; n = n.Backing {
 			chain = append(chain, n.Name)
 		}
-		if slices.Reverse(chain); len(chain) > 0 {
+		slices.Reverse(chain)
+		if len(chain) > 0 {
 			chains = append(chains, chain)
 		}
 	}

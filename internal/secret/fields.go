@@ -56,7 +56,8 @@ func valuesOf(owner protoreflect.Message, f protoreflect.FieldDescriptor) (value
 			values = append(values, v.String())
 		}
 	}
-	switch value := owner.Get(f); {
+	value := owner.Get(f)
+	switch {
 	case f.IsMap():
 		for _, key := range secretKeys(value.Map()) {
 			add(value.Map().Get(key))

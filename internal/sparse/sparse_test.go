@@ -22,7 +22,9 @@ func newFile(t *testing.T) *os.File {
 func TestCopyEqualsItsSource(t *testing.T) {
 	for seed := range uint64(60) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		from, to, want := newFile(t), newFile(t), make([]byte, 1+random.IntN(3*bufferSize))
+		from := newFile(t)
+		to := newFile(t)
+		want := make([]byte, 1+random.IntN(3*bufferSize))
 		if err := from.Truncate(int64(len(want))); err != nil {
 			t.Fatal(err)
 		}

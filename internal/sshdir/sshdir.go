@@ -114,7 +114,8 @@ func Mount(ctx context.Context, from string, terminal io.Writer) (*Dir, error) {
 		runtime.LockOSThread() // the parent-death signal is sent when the starting thread exits (prctl(2))
 		defer runtime.UnlockOSThread()
 		err := child.Start(r.sshfs)
-		if started <- err; err == nil {
+		started <- err
+		if err == nil {
 			r.why = r.sshfs.Wait()
 		}
 	}()

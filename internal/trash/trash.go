@@ -251,6 +251,8 @@ func (b Bin) read(id string) (e Entry, exists bool) {
 	if err != nil || json.Unmarshal(text, &e) != nil || e.Time.IsZero() {
 		e = Entry{Kind: Damaged, Time: info.ModTime()}
 	}
-	e.ID, e.Bytes, e.Age = id, spaceOf(b.Content(id)), b.recordedAge(id)
+	e.ID = id
+	e.Bytes = spaceOf(b.Content(id))
+	e.Age = b.recordedAge(id)
 	return e, b.Has(id)
 }

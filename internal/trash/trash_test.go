@@ -126,7 +126,8 @@ func TestEntryIsRestoredOrDeletedButNotBoth(t *testing.T) {
 				}
 			})
 		}
-		if all.Wait(); won.Load() != 1 {
+		all.Wait()
+		if won.Load() != 1 {
 			t.Fatalf("%d callers have got the entry, want 1", won.Load())
 		}
 	}

@@ -52,7 +52,8 @@ func TestBackupsStayIncrementalThroughMoves(t *testing.T) {
 		raw := filepath.Join(t.TempDir(), "raw")
 		must(target.Restore(t.Context(), store.Reading{Machine: machine, ID: p.ID}, map[string]string{p.Disks[0].Name: raw}))
 		has, err := guest.Verify(raw)
-		if must(err); p.Disks[0].Method != want || p.Disks[1].Method != want || has.Last < least || len(has.Faults) > 0 {
+		must(err)
+		if p.Disks[0].Method != want || p.Disks[1].Method != want || has.Last < least || len(has.Faults) > 0 {
 			t.Fatalf("restore point %d is %+v, want %s; it has the numbers up to %d, want %d; faults: %v",
 				points, p.Disks, want, has.Last, least, has.Faults)
 		}

@@ -54,7 +54,9 @@ func TestManyMoves(t *testing.T) {
 	var total, pause, worst time.Duration
 	for i := range *manyMoves {
 		r := l.move(on, migration.Moved, func(c *agent.SourceConfig) { c.Carriage = ways[i%len(ways)] })
-		total, pause, worst = total+r.Total, pause+r.Pause, max(worst, r.Pause)
+		total = total + r.Total
+		pause = pause + r.Pause
+		worst = max(worst, r.Pause)
 		l.gone(on)
 		on = l.other(on)
 		l.ended(on, migration.TargetRuns)

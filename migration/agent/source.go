@@ -224,7 +224,8 @@ func (s *Source) loop(ctx context.Context) {
 		}
 		if !started && time.Since(s.began) > qmp.DefaultTimeout {
 			reason := catalog.SourceQEMUSilent.With()
-			s.result.Outcome, s.result.Reason, s.result.CodedReason = migration.StayedUnseen, reason.String(), reason
+			s.result.Outcome = migration.StayedUnseen
+			s.result.Reason, s.result.CodedReason = reason.String(), reason
 			return
 		}
 	}
@@ -288,7 +289,8 @@ func (s *Source) advance(ctx context.Context, in migration.SourceInput) (over bo
 	for _, e := range effects {
 		s.log.Debug("step", zap.Stringer("phase", s.phase), zap.String("effect", fmt.Sprintf("%T", e)))
 		if f, ok := e.(migration.SourceFinished); ok {
-			s.result.Outcome, s.result.Reason, s.result.CodedReason = f.Outcome, f.Reason, f.CodedReason
+			s.result.Outcome = f.Outcome
+			s.result.Reason, s.result.CodedReason = f.Reason, f.CodedReason
 			over = true
 			continue
 		}

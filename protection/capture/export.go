@@ -228,7 +228,8 @@ func (d *disk) Extents(ctx context.Context) (list []protection.Extent, changed b
 		// scratch file, where a second scan finds it.
 		var again []protection.Extent
 		again, err = d.scan(ctx, changed)
-		if list = union(list, again); err == nil {
+		list = union(list, again)
+		if err == nil {
 			err = d.verifyJobs(ctx)
 		}
 	}
@@ -255,7 +256,8 @@ func (d *disk) scan(ctx context.Context, changed bool) (list []protection.Extent
 			continue
 		}
 		// No guest waits for this QEMU, so empty ranges are scanned in large steps.
-		if most = statusSize; len(list) == 0 || list[len(list)-1].End() <= at-statusSize {
+		most = statusSize
+		if len(list) == 0 || list[len(list)-1].End() <= at-statusSize {
 			most, at = nbd.MaxRequest, d.nextData(at)
 		}
 	}

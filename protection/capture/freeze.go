@@ -105,7 +105,8 @@ func (f *freezer) freeze(ctx context.Context) error {
 	f.asked = true
 	n := 0
 	err = f.ask(ctx, freezeTimeout, func(ctx context.Context) (err error) { n, err = f.agent.Freeze(ctx); return err })
-	if f.frozen = err == nil && n > 0; err == nil && n == 0 {
+	f.frozen = err == nil && n > 0
+	if err == nil && n == 0 {
 		f.warning = "the guest has no file system that can be frozen"
 	} else if err != nil {
 		f.warn(err)

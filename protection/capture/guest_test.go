@@ -50,13 +50,16 @@ func newGuest(t *testing.T) *lab {
 	l.addDisk("sata.qcow2", "qcow2", vm.SATA, 16<<20)
 	l.addDisk("files.raw", "raw", vm.VirtIO, 16<<20)
 	run(t, "mkfs.ext4", "-q", filepath.Join(l.folder, "files.raw"))
-	l.settings.Kernel, l.settings.Initrd, l.settings.Append = k.Image, filepath.Join(l.folder, "initrd"), "console=ttyS0 quiet"
+	l.settings.Kernel = k.Image
+	l.settings.Initrd = filepath.Join(l.folder, "initrd")
+	l.settings.Append = "console=ttyS0 quiet"
 	l.settings.GuestAgent = true
 	modules := []string{"virtio_pci", "virtio_blk", "virtio_scsi", "virtio_console", "ahci", "sd_mod", "crc32c_generic", "ext4"}
 	must(t, k.Write(l.settings.Initrd, minivm.Initrd{Modules: modules, Files: files.All, Script: guestScript}))
 	l.start()
 	t.Cleanup(func() {
-		if text, _ := os.ReadFile(l.m.ConsoleLog()); t.Failed() {
+		text, _ := os.ReadFile(l.m.ConsoleLog())
+		if t.Failed() {
 			t.Logf("the guest said:\n%.2000s", text)
 		}
 	})
@@ -121,14 +124,17 @@ func TestRealGuest(t *testing.T) {
 	}
 	for i, want := 0, protection.Full; i < 4; i, want = i+1, protection.Bitmap {
 		o.NoFreeze = i%2 == 1
-		least, most, events := l.acknowledged(), uint64(0), l.monitor().Subscribe("STOP", "RESUME")
+		least := l.acknowledged()
+		most := uint64(0)
+		events := l.monitor().Subscribe("STOP", "RESUME")
 		p := l.backUp(then(capture.Running(l.m, o), func() { most = l.acknowledged() + 20; l.writesOn() }), want)
 		stopped, resumed := <-events.C(), <-events.C()
 		events.Cancel()
 		t.Logf("%s: paused for %v", p.ID, resumed.At.Sub(stopped.At))
 		dir := l.restore(p)
-		a, b, c := newest(t, filepath.Join(dir, "disk0.raw")), newest(t, filepath.Join(dir, "scsi.raw")),
-			newest(t, filepath.Join(dir, "sata.qcow2"))
+		a := newest(t, filepath.Join(dir, "disk0.raw"))
+		b := newest(t, filepath.Join(dir, "scsi.raw"))
+		c := newest(t, filepath.Join(dir, "sata.qcow2"))
 		if min(b, c) < least || a > most || a < max(b, c) || a > min(b, c)+1 {
 			t.Fatalf("the disks of %s have writes up to %d, %d and %d; want all between %d and %d, the first highest and at most 1 ahead",
 				p.ID, a, b, c, least, most)
@@ -137,7 +143,8 @@ func TestRealGuest(t *testing.T) {
 			t.Fatalf("%s has consistency %s and warning %q, guest frozen = %v; want frozen consistency = %v, no warning and a thawed guest",
 				p.ID, p.Consistency, p.Warning, l.frozen(), !o.NoFreeze)
 		}
-		if files := filepath.Join(dir, "files.raw"); !o.NoFreeze {
+		files := filepath.Join(dir, "files.raw")
+		if !o.NoFreeze {
 			if has := run(t, "dumpe2fs", "-h", files) + run(t, "debugfs", "-R", "cat /note", files); strings.Contains(has, "needs_recovery") ||
 				!strings.Contains(has, "only in the cache") {
 				t.Fatalf("the file system of %s is not clean, or lacks its file:\n%s", p.ID, has)
@@ -152,7 +159,8 @@ func TestRealGuest(t *testing.T) {
 		t.Fatal("the crash did not leave the guest frozen")
 	}
 	must(t, l.m.Pause(t.Context()))
-	if must(t, capture.Clean(t.Context(), l.m)); l.frozen() {
+	must(t, capture.Clean(t.Context(), l.m))
+	if l.frozen() {
 		t.Error("the guest is still frozen after Clean")
 	}
 	l.writesOn()
@@ -162,10 +170,12 @@ func TestRealGuest(t *testing.T) {
 		defer close(crashed)
 		_ = capture.WhileFrozen(t.Context(), l.m, func(context.Context) error { runtime.Goexit(); return nil })
 	}()
-	if <-crashed; !l.frozen() {
+	<-crashed
+	if !l.frozen() {
 		t.Fatal("the guest is not frozen within WhileFrozen")
 	}
-	if must(t, capture.Thaw(t.Context(), l.m)); l.frozen() {
+	must(t, capture.Thaw(t.Context(), l.m))
+	if l.frozen() {
 		t.Error("the guest is still frozen after Thaw")
 	}
 
@@ -182,7 +192,8 @@ func TestRealGuest(t *testing.T) {
 	s, err := l.source()(t.Context(), protection.Base{})
 	must(t, err)
 	t.Logf("a snapshot with freeze and thaw took %v", time.Since(began))
-	if must(t, s.Close(t.Context(), false)); l.frozen() {
+	must(t, s.Close(t.Context(), false))
+	if l.frozen() {
 		t.Error("the guest is still frozen after the snapshot was closed")
 	}
 }

@@ -89,7 +89,8 @@ func newLab(t *testing.T, root string, h vm.Hardware) *lab {
 	runDir, err := os.MkdirTemp("", "qm-")
 	must(t, err)
 	t.Cleanup(func() {
-		if log, _ := os.ReadFile(filepath.Join(runDir, "mail", "qemu.log")); t.Failed() {
+		log, _ := os.ReadFile(filepath.Join(runDir, "mail", "qemu.log"))
+		if t.Failed() {
 			t.Logf("QEMU said:\n%s", log)
 		}
 		vm.KillAll(context.Background(), runDir)
@@ -201,7 +202,8 @@ func (l *lab) io(disk int, format string, args ...any) {
 	}
 	var said string
 	line := fmt.Sprintf("qemu-io -d %s %q", device, fmt.Sprintf(format, args...))
-	if must(l.t, l.monitor().Execute(l.t.Context(), "human-monitor-command", map[string]string{"command-line": line}, &said)); said != "" {
+	must(l.t, l.monitor().Execute(l.t.Context(), "human-monitor-command", map[string]string{"command-line": line}, &said))
+	if said != "" {
 		l.t.Fatalf("%s printed %q, want no output", line, said)
 	}
 }

@@ -180,7 +180,10 @@ func (s *off) start(ctx context.Context) error {
 		"-name", "quorate-backup", "-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny",
 		"-chardev", "socket,id=qmp,fd=3", "-qmp", "chardev:qmp")
 	user, said := firstReader+rand.Uint32N(readerCount), &firstWords{}
-	cmd.Dir, cmd.Env, cmd.ExtraFiles, cmd.Stderr = "/", []string{"LC_ALL=C"}, []*os.File{monitor.Child}, said
+	cmd.Dir = "/"
+	cmd.Env = []string{"LC_ALL=C"}
+	cmd.ExtraFiles = []*os.File{monitor.Child}
+	cmd.Stderr = said
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Credential: &syscall.Credential{Uid: user, Gid: user}, Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWIPC, Pdeathsig: unix.SIGKILL,
 	}
@@ -191,7 +194,8 @@ func (s *off) start(ctx context.Context) error {
 		runtime.LockOSThread() // the parent-death signal is sent when the starting thread exits (prctl(2))
 		defer runtime.UnlockOSThread()
 		err := child.Start(cmd)
-		if started <- err; err == nil {
+		started <- err
+		if err == nil {
 			_ = cmd.Wait() // the process was killed, so an error is expected
 		}
 	}()

@@ -47,7 +47,8 @@ func TestStoppedVM(t *testing.T) {
 	moment := l.now()
 	must(t, l.m.Quit(t.Context()))
 	p := l.backUp(l.off(), protection.Compare)
-	if l.equal(p, moment); p.Consistency != protection.Off || len(p.Files) != 1 || p.Stored() > 3<<20 {
+	l.equal(p, moment)
+	if p.Consistency != protection.Off || len(p.Files) != 1 || p.Stored() > 3<<20 {
 		t.Errorf("restore point = %+v, want consistency Off, one file and at most 3 MiB", p)
 	}
 	for what, meanwhile := range map[string]func(){
@@ -105,7 +106,8 @@ func TestThinDiskThatIsOff(t *testing.T) {
 		began := time.Now()
 		got, _, err := s.Disks()[0].Extents(t.Context())
 		t.Logf("%s: the data was found in %v", format, time.Since(began))
-		if must(t, errors.Join(err, s.Close(t.Context(), false), f.Close())); !slices.Equal(got, want) {
+		must(t, errors.Join(err, s.Close(t.Context(), false), f.Close()))
+		if !slices.Equal(got, want) {
 			t.Errorf("%s: got the extents %v, want %v", format, got, want)
 		}
 	}

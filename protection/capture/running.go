@@ -166,7 +166,9 @@ func (s *running) prepare(ctx context.Context, q *qmp.Monitor, base protection.B
 		s.disks, s.tops = append(s.disks, d), append(s.tops, top)
 		var backing any // nil: none
 		if s.usesJobs {
-			backing, d.node, d.verifyJobs = top.Name, d.scratch, s.verifyJobs
+			backing = top.Name
+			d.node = d.scratch
+			d.verifyJobs = s.verifyJobs
 		}
 		if err := addScratch(ctx, q, s.machine.Folder(), i, d.size, backing); err != nil {
 			return err
@@ -216,7 +218,8 @@ func (s *running) atOneMoment(ctx context.Context, q *qmp.Monitor, base protecti
 	if err := guest.thaw(context.WithoutCancel(ctx)); err != nil {
 		return err
 	}
-	if s.moment.Warning = guest.warning; guest.frozen {
+	s.moment.Warning = guest.warning
+	if guest.frozen {
 		s.moment.Consistency = protection.Frozen
 	}
 	select {

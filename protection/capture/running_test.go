@@ -104,13 +104,15 @@ func TestReadBlocksAreNotPreserved(t *testing.T) {
 		must(t, unix.Stat(filepath.Join(l.folder, ".backup-scratch-0"), &st))
 		return st.Blocks * 512
 	}
-	if l.io(0, "write -q -P 2 0 4M"); scratch() < 4<<20 {
+	l.io(0, "write -q -P 2 0 4M")
+	if scratch() < 4<<20 {
 		t.Fatalf("the scratch file has %d bytes after a write of 4 MiB, want at least 4 MiB", scratch())
 	}
 	_, _, err = s.Disks()[0].Extents(t.Context())
 	must(t, errors.Join(err, s.Disks()[0].Read(t.Context(), make([]byte, 8<<20), 0)))
 	before := scratch()
-	if l.io(0, "write -q -P 3 0 8M"); scratch() > before+block {
+	l.io(0, "write -q -P 3 0 8M")
+	if scratch() > before+block {
 		t.Errorf("a write to blocks already read grew the scratch file from %d to %d bytes, want at most one block more", before, scratch())
 	}
 }
@@ -162,7 +164,8 @@ func bitmapsFollowStorageMovesAndNotCheckpoints(t *testing.T, restricted bool) {
 	must(t, q.Execute(t.Context(), "blockdev-snapshot", map[string]string{"node": top, "overlay": top + "-c1"}, nil))
 	l.scribble()
 	p, err := l.write(l.source())
-	if must(t, err); p.Disks[0].Method != protection.Compare || p.Disks[1].Method != protection.Bitmap {
+	must(t, err)
+	if p.Disks[0].Method != protection.Compare || p.Disks[1].Method != protection.Bitmap {
 		t.Errorf("backup with an overlay on disk 0 = %+v, want method compare for disk 0 and bitmap for disk 1", p.Disks)
 	}
 	l.io(0, "flush")
@@ -209,7 +212,9 @@ func (l *lab) dyingAfter(last func(command string) bool) dying {
 		}
 		defer conn.Close()
 		defer close(d.dead)
-		answers, b, rights := bufio.NewReader(qemu), make([]byte, 64<<10), make([]byte, 64)
+		answers := bufio.NewReader(qemu)
+		b := make([]byte, 64<<10)
+		rights := make([]byte, 64)
 		for answer, _ := answers.ReadString('\n'); ; {
 			io.WriteString(conn, answer)
 			n, rightsN, _, _, err := conn.(*net.UnixConn).ReadMsgUnix(b, rights)

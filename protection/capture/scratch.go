@@ -197,7 +197,8 @@ func (s *running) guardSpace() {
 
 // endIfHarmful aborts a snapshot that harms the guest, and reports whether it did.
 func (s *running) endIfHarmful() bool {
-	switch folder := s.machine.Folder(); {
+	folder := s.machine.Folder()
+	switch {
 	case s.scratchFillsVolume():
 		s.end(fmt.Errorf("%w: free up space for %s", ErrNoSpace, folder))
 	case s.pausedByJob():

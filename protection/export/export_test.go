@@ -165,7 +165,9 @@ func TestFolder(t *testing.T) {
 }
 
 func TestSingleFileIsTakenOut(t *testing.T) {
-	files, image, inside := t.TempDir(), filepath.Join(t.TempDir(), "image"), t.TempDir()
+	files := t.TempDir()
+	image := filepath.Join(t.TempDir(), "image")
+	inside := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(files, "отчёт.txt"), []byte("the figures"), 0o600))
 	run(t, "mkfs.ext4", "-q", "-d", files, image, "8M")
 	content, err := os.ReadFile(image)

@@ -65,7 +65,10 @@ var _ interface {
 
 // Getattr implements fs.NodeGetattrer.
 func (f *file) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
-	out.Mode, out.Nlink, out.Size, out.Blksize = 0o400, 1, uint64(f.image.Size), protection.BlockSize
+	out.Mode = 0o400
+	out.Nlink = 1
+	out.Size = uint64(f.image.Size)
+	out.Blksize = protection.BlockSize
 	for _, e := range f.image.Data {
 		out.Blocks += uint64(e.Length) / 512 // stat(2)
 	}

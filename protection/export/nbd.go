@@ -174,7 +174,8 @@ func (c *client) option(option uint32, data []byte) error {
 		if c.image = c.find(string(data)); c.image == nil {
 			return errProtocol
 		}
-		if c.send(c.image.Size, uint16(exportFlags)); !c.noZeroes {
+		c.send(c.image.Size, uint16(exportFlags))
+		if !c.noZeroes {
 			c.send(make([]byte, 124))
 		}
 		return nil

@@ -52,7 +52,10 @@ func (c *client) serve(ctx context.Context) error {
 		if _, err := io.ReadFull(c.in, head); err != nil || be.Uint32(head) != requestMagic {
 			return err
 		}
-		command, cookie, offset, length := be.Uint16(head[6:]), head[8:16], int64(be.Uint64(head[16:])), int64(be.Uint32(head[24:]))
+		command := be.Uint16(head[6:])
+		cookie := head[8:16]
+		offset := int64(be.Uint64(head[16:]))
+		length := int64(be.Uint32(head[24:]))
 		if command == cmdWrite {
 			if _, err := io.CopyN(io.Discard, c.in, length); err != nil {
 				return err

@@ -93,7 +93,10 @@ func (r Remote) run(ctx context.Context, name string, in io.Reader, out io.Write
 		}
 	}
 	var said lastWords
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = in, out, &said, time.Second
+	cmd.Stdin = in
+	cmd.Stdout = out
+	cmd.Stderr = &said
+	cmd.WaitDelay = time.Second
 	switch err := child.Run(cmd); {
 	case err == nil:
 		return nil

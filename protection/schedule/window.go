@@ -93,7 +93,8 @@ func minuteOf(hour, minute, half string) (int, bool) {
 		if h < 1 || h > 12 {
 			return 0, false
 		}
-		if h %= 12; half == "pm" {
+		h %= 12
+		if half == "pm" {
 			h += 12
 		}
 	}

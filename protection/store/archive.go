@@ -127,7 +127,8 @@ func (d dir) needed(j *job, p protection.Point) (all []protection.Point, err err
 		if err == nil && len(images) != len(links) {
 			err = fmt.Errorf("the removal of a restore point on which %s is based was interrupted, and must be finished first", p.ID)
 		}
-		if _ = c.Close(); err != nil {
+		_ = c.Close()
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -151,7 +152,8 @@ func (d dir) put(j *job, p protection.Point, to Archive) error {
 		if err == nil {
 			err = j.allow(transferTime, func() error { return to.Put(j.ctx, path.Join(p.Machine, p.ID, file), f) })
 		}
-		if _ = c.Close(); err != nil {
+		_ = c.Close()
+		if err != nil {
 			return fmt.Errorf("cannot archive %s: %w", p.ID, err)
 		}
 	}

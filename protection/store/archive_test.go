@@ -66,9 +66,12 @@ func TestArchive(t *testing.T) {
 	fetches := func(id string) {
 		t.Helper()
 		far := newTarget(t)
-		far.machine, far.recipients, far.identities = g.machine, g.recipients, g.identities
+		far.machine = g.machine
+		far.recipients = g.recipients
+		far.identities = g.identities
 		must(t, far.Fetch(t.Context(), name, id, s3))
-		if far.allRestore(); fmt.Sprint(far.ids()) != "["+id+"]" {
+		far.allRestore()
+		if fmt.Sprint(far.ids()) != "["+id+"]" {
 			t.Errorf("restore points after Fetch = %v, want only %s", far.ids(), id)
 		}
 	}

@@ -150,7 +150,8 @@ func (c *chains) images(id, file string) (all []layer, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if all = append(all, l); l.Backing == "" {
+		all = append(all, l)
+		if l.Backing == "" {
 			return all, nil
 		}
 		id = strings.TrimPrefix(path.Dir(l.Backing), "../")

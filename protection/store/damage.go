@@ -33,7 +33,9 @@ func (d dir) looksLikePoint(id string) bool {
 // reports whether the parents are certain.
 func (d dir) describeDamaged(j *job, e *entry) (certain bool) {
 	begun, timed := timeInID(e.ID)
-	e.Machine, e.Damage, e.Time = path.Base(d.Name()), e.damage.Error(), begun
+	e.Machine = path.Base(d.Name())
+	e.Damage = e.damage.Error()
+	e.Time = begun
 	for _, name := range []string{smallFiles, smallFiles + ageSuffix} {
 		// The small files are written right after the snapshot, but a copy of the target may have lost their times.
 		if info, err := d.Stat(path.Join(e.ID, name)); err == nil && (!timed || info.ModTime().Sub(begun).Abs() < time.Hour) {

@@ -43,7 +43,8 @@ func TestDamagedIndexConcernsOnlyThePointsThatNeedIt(t *testing.T) {
 				t.Errorf("after other points were removed, the target has %v, want %v", g.folders(), want)
 			}
 			must(t, g.Remove(t.Context(), name, "b", "c"))
-			if g.allRestore(); !slices.Equal(g.folders(), []string{"a", "f"}) {
+			g.allRestore()
+			if !slices.Equal(g.folders(), []string{"a", "f"}) {
 				t.Errorf("after the damaged points were removed, the target has %v, want a and f", g.folders())
 			}
 		})

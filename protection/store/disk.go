@@ -66,7 +66,9 @@ func (d *disk) readBlock(m *blockMap, block int64, b []byte) (zero bool, err err
 	if m == nil {
 		return true, nil
 	}
-	got, e, l := zeroSum, m.entries[block%windowBlocks], d.layers[m.layers[block%windowBlocks]]
+	got := zeroSum
+	e := m.entries[block%windowBlocks]
+	l := d.layers[m.layers[block%windowBlocks]]
 	if e.HasData() {
 		if err := l.Read(b, e); err != nil {
 			return false, l.explain(err)

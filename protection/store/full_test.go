@@ -62,7 +62,8 @@ func TestRemovalFreesSpaceOnAFullTarget(t *testing.T) {
 				g.removeFrees(order[1], 20)
 				must(t, os.Remove(filepath.Join(g.dir, "filler")))
 				must(t, g.Remove(t.Context(), name))
-				if g.allRestore(); !slices.Equal(g.folders(), []string{"c"}) {
+				g.allRestore()
+				if !slices.Equal(g.folders(), []string{"c"}) {
 					t.Errorf("with free space again, the target has %v, want only c", g.folders())
 				}
 			})

@@ -33,7 +33,8 @@ func (g *target) backUpAs(vm store.Identity, id, directory string, incremental b
 	must(g.t, err)
 	r := store.Request{Machine: found, Name: vm.Name, UUID: vm.UUID, ID: id, Recipients: g.recipients}
 	p, err := g.Write(g.t.Context(), r, g.sourceOf(vm.UUID, id))
-	if must(g.t, err); found != directory || p.Incremental() != incremental {
+	must(g.t, err)
+	if found != directory || p.Incremental() != incremental {
 		g.t.Errorf("%s of %v went to %q, incremental: %v; want %q, %v", id, vm, found, p.Incremental(), directory, incremental)
 	}
 }
@@ -57,7 +58,8 @@ func (g *target) wantOwners(want ...string) {
 	for _, p := range points {
 		got = append(got, fmt.Sprintf("%s@%s=%s", p.LastName, p.ID, p.UUID))
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		g.t.Errorf("the target lists %v, want %v", got, want)
 	}
 }

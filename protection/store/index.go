@@ -132,7 +132,8 @@ func (d dir) entries(j *job) (all []entry, err error) {
 			all = append(all, e)
 		case errors.Is(err, ErrNotFound):
 		case errors.Is(err, ErrDamaged), errors.Is(err, fs.ErrPermission):
-			if e.ID, e.damage = id, err; !errors.Is(err, ErrDamaged) {
+			e.ID, e.damage = id, err
+			if !errors.Is(err, ErrDamaged) {
 				e.damage = damaged(id, err)
 			}
 			if d.looksLikePoint(id) {

@@ -160,7 +160,9 @@ func (j *job) count(more protection.Progress) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	p := &j.mu.progress
-	p.Done, p.Total, p.Written = p.Done+more.Done, p.Total+more.Total, p.Written+more.Written
+	p.Done = p.Done + more.Done
+	p.Total = p.Total + more.Total
+	p.Written = p.Written + more.Written
 	if j.pace.Progress != nil && !j.mu.returned {
 		j.pace.Progress(*p)
 	}

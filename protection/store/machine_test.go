@@ -90,7 +90,8 @@ func (m *machine) write(disk int, blocks ...int64) {
 	d := m.disks[disk]
 	for _, n := range blocks {
 		d.blocks[n], d.changed[n] = make([]byte, min(block, d.size-n*block)), true
-		if m.random.Read(d.blocks[n]); m.compressible {
+		m.random.Read(d.blocks[n])
+		if m.compressible {
 			clear(d.blocks[n][1+m.random.Uint64()%uint64(len(d.blocks[n])):])
 		}
 	}
@@ -275,7 +276,8 @@ func equal(t *testing.T, file string, d *memoryDisk) {
 	for n, data := range look {
 		got, want := make([]byte, block), make([]byte, block)
 		f.ReadAt(got, n*block)
-		if copy(want, data); !bytes.Equal(got, want) {
+		copy(want, data)
+		if !bytes.Equal(got, want) {
 			t.Fatalf("restored block %d of %s differs from the original", n, d.name)
 		}
 	}
@@ -295,7 +297,8 @@ func (g *target) restores(id string) {
 		equal(t, paths[d.name], d)
 	}
 	files, err := g.Files(t.Context(), g.reading(id))
-	if must(t, err); string(files[setting]) != "secret settings of "+id || len(files) != 1 {
+	must(t, err)
+	if string(files[setting]) != "secret settings of "+id || len(files) != 1 {
 		t.Fatalf("Files(%s) = %q, want only the settings of that restore point", id, files)
 	}
 	must(t, g.Verify(t.Context(), g.reading(id)))

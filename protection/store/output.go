@@ -58,7 +58,9 @@ func (o *output) flush() error {
 	n, err := o.file.WriteAt(o.buffer, o.at)
 	// Starting the writeback now spares other users of that storage a burst at the next sync, which also reports any error.
 	_ = unix.SyncFileRange(int(o.file.Fd()), o.at, int64(n), unix.SYNC_FILE_RANGE_WRITE)
-	o.at, o.unsynced, o.buffer = o.at+int64(n), o.unsynced+int64(n), o.buffer[:0]
+	o.at = o.at + int64(n)
+	o.unsynced = o.unsynced + int64(n)
+	o.buffer = o.buffer[:0]
 	if err == nil && o.unsynced >= syncEvery {
 		return o.sync()
 	}

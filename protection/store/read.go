@@ -45,7 +45,8 @@ func openPoint(j *job, d dir, r Reading, wanted func(name string) bool) (p *read
 		if err = p.open(r, wanted); err == nil {
 			return p, nil
 		}
-		if _ = p.Close(); !errors.Is(err, ErrDamaged) {
+		_ = p.Close()
+		if !errors.Is(err, ErrDamaged) {
 			break
 		}
 	}

@@ -48,12 +48,14 @@ func TestRemoveIsSafeAtAnyCrash(t *testing.T) {
 				}
 				c.qemuRestores("d")
 				must(t, c.Remove(t.Context(), name, gone, next))
-				if c.restores("d"); !slices.Equal(c.folders(), want) {
+				c.restores("d")
+				if !slices.Equal(c.folders(), want) {
 					t.Fatalf("the target has %v, want %v", c.folders(), want)
 				}
 				os.RemoveAll(c.dir)
 			}
-			if g.allRestore(); len(crashes) < 12 {
+			g.allRestore()
+			if len(crashes) < 12 {
 				t.Errorf("%d crashes were tried, want at least 12", len(crashes))
 			}
 		})
@@ -84,7 +86,8 @@ func TestRandomHistoriesRestore(t *testing.T) {
 				must(t, g.Remove(t.Context(), name, ids[r.IntN(len(ids))], ids[r.IntN(2)]))
 			}
 		}
-		if g.allRestore(); len(g.folders()) != len(g.ids()) {
+		g.allRestore()
+		if len(g.folders()) != len(g.ids()) {
 			t.Errorf("seed %d: the restore points %v have the directories %v, want one each", seed, g.ids(), g.folders())
 		}
 	}
@@ -153,7 +156,8 @@ func TestPointWithTwoChildrenIsMergedIntoBoth(t *testing.T) {
 	other.backUp("c")
 	must(t, os.Rename(other.path("c"), g.path("c")))
 	must(t, g.Remove(t.Context(), name, "a"))
-	if g.allRestore(); !slices.Equal(g.folders(), []string{"b", "c"}) {
+	g.allRestore()
+	if !slices.Equal(g.folders(), []string{"b", "c"}) {
 		t.Errorf("directories after Remove(a) = %v, want [b c]", g.folders())
 	}
 }
@@ -172,7 +176,8 @@ func TestNoPointLosesItsParent(t *testing.T) {
 			}
 		})
 		_, err := g.Write(t.Context(), g.request("b"), g.source("b"))
-		if g.OnStep(nil); steps < at {
+		g.OnStep(nil)
+		if steps < at {
 			break
 		}
 		if !errors.Is(err, store.ErrSuperseded) || len(g.ids()) > 0 {
@@ -186,7 +191,8 @@ func TestOneNodeRemovesAtATime(t *testing.T) {
 	g.chain()
 	var other error
 	g.OnStep(func() { other = store.New(store.Options{Dir: g.dir}).Remove(t.Context(), name, "b") })
-	if must(t, g.Remove(t.Context(), name, "a")); !errors.Is(other, store.ErrBusy) {
+	must(t, g.Remove(t.Context(), name, "a"))
+	if !errors.Is(other, store.ErrBusy) {
 		t.Errorf("concurrent Remove = %v, want ErrBusy", other)
 	}
 }
@@ -201,7 +207,8 @@ func TestUnreadablePointKeepsWhatItMayNeed(t *testing.T) {
 	if err := g.Remove(t.Context(), name, "c"); !errors.Is(err, store.ErrDamaged) || len(g.folders()) != 4 {
 		t.Errorf("Remove(c) while d is unreadable = %v, leaving %v; want ErrDamaged and 4 directories", err, g.folders())
 	}
-	if must(t, g.Remove(t.Context(), name, "d")); !slices.Equal(g.folders(), []string{"a", "b"}) {
+	must(t, g.Remove(t.Context(), name, "d"))
+	if !slices.Equal(g.folders(), []string{"a", "b"}) {
 		t.Errorf("directories after Remove(d) = %v, want [a b]", g.folders())
 	}
 }

@@ -239,7 +239,10 @@ func (d *draft) close() {
 
 func (d *draft) write(snapshot protection.Snapshot, approve func(context.Context) error) (protection.Point, error) {
 	m := snapshot.Moment()
-	d.point.Time, d.point.Consistency, d.point.Warning, d.point.Mark = m.Time.UTC(), m.Consistency, m.Warning, m.Mark
+	d.point.Time = m.Time.UTC()
+	d.point.Consistency = m.Consistency
+	d.point.Warning = m.Warning
+	d.point.Mark = m.Mark
 	uuid := cmp.Or(uuidIn(m.Files[settingsFile]), d.point.UUID)
 	if d.point.UUID != "" && uuid != d.point.UUID {
 		return protection.Point{}, fmt.Errorf("%w: its UUID is %s instead of %s", ErrOtherMachine, uuid, d.point.UUID)

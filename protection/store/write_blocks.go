@@ -86,7 +86,8 @@ func (c *copier) read(ctx context.Context, free <-chan []byte, chunks chan<- chu
 			if next.err = c.job.throttle(next.Length); next.err == nil {
 				next.err = c.plan.from.Read(ctx, next.data[:next.Length], at)
 			}
-			if chunks <- next; next.err != nil {
+			chunks <- next
+			if next.err != nil {
 				return
 			}
 		}
@@ -136,7 +137,8 @@ func (c *copier) skipTo(block int64) error {
 		if err != nil {
 			return err
 		}
-		if c.next++; c.window == nil {
+		c.next++
+		if c.window == nil {
 			c.next = (c.loaded + 1) * windowBlocks
 		}
 	}

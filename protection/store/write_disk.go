@@ -59,7 +59,10 @@ func (d *draft) planDisk(disk protection.Disk) (diskPlan, error) {
 	}
 	// A disk never shrinks within a chain, so that no merge brings back truncated data.
 	if known := d.known[p.Name]; known != nil && p.Size >= before.Size {
-		p.Parent, p.Method, p.known, p.Increments = d.parent.ID, protection.Compare, known, before.Increments+1
+		p.Parent = d.parent.ID
+		p.Method = protection.Compare
+		p.known = known
+		p.Increments = before.Increments + 1
 	}
 	d.job.atSource.Store(true)
 	var extents []protection.Extent

@@ -81,7 +81,8 @@ func TestWriteIsAtomic(t *testing.T) {
 			t.Fatalf("restore points after a crash during Write = %v, want [one]", ids)
 		}
 		c.backUp("two")
-		if c.restores("two"); len(c.folders()) != 2 {
+		c.restores("two")
+		if len(c.folders()) != 2 {
 			t.Fatalf("directories after the backup that follows a crash = %v, want 2", c.folders())
 		}
 	}
@@ -108,7 +109,8 @@ func TestLoserPublishesNothing(t *testing.T) {
 				}
 			})
 			p, err := g.Write(t.Context(), g.request("two"), g.source("two"))
-			if g.OnStep(nil); steps < at {
+			g.OnStep(nil)
+			if steps < at {
 				break
 			}
 			must(t, otherErr)
@@ -179,7 +181,8 @@ func TestFullTargetKeepsItsPointsAndCanBeEmptied(t *testing.T) {
 	if free, total, err := g.Space(t.Context()); err != nil || free != 0 || total != 4<<20 {
 		t.Errorf("Space of a full target = %d free of %d, %v; want 0 of 4 MiB", free, total, err)
 	}
-	if must(t, g.Remove(t.Context(), name, "one")); len(g.folders()) > 0 {
+	must(t, g.Remove(t.Context(), name, "one"))
+	if len(g.folders()) > 0 {
 		t.Errorf("directories after Remove on a full target = %v, want none", g.folders())
 	}
 }

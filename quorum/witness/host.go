@@ -152,7 +152,9 @@ func (h *Host) set(state, reason string, beat quorum.Beat) {
 	if h.mu.status.State != state {
 		h.opt.Log.Info("witness", zap.String("state", state), zap.String("reason", reason), zap.Uint64("generation", beat.Generation))
 	}
-	h.mu.status.State, h.mu.status.Reason, h.mu.status.Beat = state, reason, beat
+	h.mu.status.State = state
+	h.mu.status.Reason = reason
+	h.mu.status.Beat = beat
 }
 
 // Run opens a session, and monitors or hosts the witness in it, until ctx ends.
@@ -164,7 +166,8 @@ func (h *Host) Run(ctx context.Context) {
 			h.set("unreachable", err.Error(), quorum.Beat{})
 		}
 		// Back off after repeated immediate failures.
-		if wait = min(2*wait, maxRetry); h.since(began) > maxRetry {
+		wait = min(2*wait, maxRetry)
+		if h.since(began) > maxRetry {
 			wait = h.pace().every
 		}
 		h.opt.Clock.Sleep(ctx, wait, nil)
@@ -226,7 +229,8 @@ func (h *Host) session(ctx context.Context, patience *time.Duration) error {
 		if end := arbiter.WindowEnd().Add(-h.pace().every); end.Before(due) && began.Before(arbiter.WindowEnd()) {
 			due = end // the next read is the first that can prove the silence
 		}
-		if due = h.sleepUntilDue(ctx, due, nil); ctx.Err() != nil {
+		due = h.sleepUntilDue(ctx, due, nil)
+		if ctx.Err() != nil {
 			return nil
 		}
 	}

@@ -57,7 +57,8 @@ func Watch(ctx context.Context, changed func(up bool)) error {
 			}
 			index, now := int(l.Index), l.Header.Type == unix.RTM_NEWLINK && l.Flags&unix.IFF_RUNNING != 0
 			was := carries[index]
-			if carries[index] = now; l.Header.Type == unix.RTM_DELLINK {
+			carries[index] = now
+			if l.Header.Type == unix.RTM_DELLINK {
 				delete(carries, index)
 			}
 			changed(now && !was)

@@ -165,7 +165,9 @@ func (u *Upload) Write(p []byte) (int, error) {
 	u.sum.Write(p)
 	for len(p) > 0 {
 		n := copy(u.buf[u.n:], p)
-		u.n, u.size, p = u.n+n, u.size+int64(n), p[n:]
+		u.n = u.n + n
+		u.size = u.size + int64(n)
+		p = p[n:]
 		if u.n < len(u.buf) {
 			break
 		}

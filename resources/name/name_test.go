@@ -94,7 +94,8 @@ func TestNameIsRegisteredAndTakenBack(t *testing.T) {
 	is(true)
 	n.Addresses = n.Addresses[1:]
 	must(n.Start(ctx))
-	if z.mu.Lock(); len(z.have) != 1 {
+	z.mu.Lock()
+	if len(z.have) != 1 {
 		t.Errorf("records after Start with one address = %v, want 1", z.have)
 	}
 	z.mu.Unlock()

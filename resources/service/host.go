@@ -288,7 +288,8 @@ func below(dir string) ([]int, error) {
 			continue
 		}
 		more, err := below(filepath.Join(dir, e.Name()))
-		if out = append(out, more...); !errors.Is(err, fs.ErrNotExist) { // the process has exited in the meantime
+		out = append(out, more...)
+		if !errors.Is(err, fs.ErrNotExist) { // the process has exited in the meantime
 			errs = append(errs, err)
 		}
 	}

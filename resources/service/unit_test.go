@@ -85,7 +85,8 @@ func (s *systemd) run(ctx context.Context, program string, args ...string) (stri
 	}
 	switch args[0] {
 	case "show":
-		if p["NeedDaemonReload"] = "no"; p["loaded"] != s.dropIn(name) {
+		p["NeedDaemonReload"] = "no"
+		if p["loaded"] != s.dropIn(name) {
 			p["NeedDaemonReload"] = "yes"
 		}
 		if strings.Contains(p["loaded"], "Slice="+sliceName) {
@@ -97,7 +98,8 @@ func (s *systemd) run(ctx context.Context, program string, args ...string) (stri
 		}
 		return out.String(), nil
 	case "stop":
-		if p["ActiveState"] = "inactive"; populated(string(c)) {
+		p["ActiveState"] = "inactive"
+		if populated(string(c)) {
 			return "", c.end(ctx)
 		}
 	case "restart", "start":

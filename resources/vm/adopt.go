@@ -47,7 +47,8 @@ func Adopt(m appliance.Machine) (Settings, []string) {
 		}
 		mac := readMAC(c.MAC)
 		if address, err := net.ParseMAC(mac); err != nil || len(address) != 6 || address[0]&1 != 0 || used[mac] {
-			if mac = ""; c.MAC != "" { // Import generates one
+			mac = ""
+			if c.MAC != "" { // Import generates one
 				left = append(left, fmt.Sprintf("the MAC address %q of NIC %d, which is invalid or used twice: it gets a new one", c.MAC, i+1))
 			}
 		}

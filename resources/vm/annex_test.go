@@ -117,7 +117,10 @@ func TestRestoreOfAnAnnexedDisk(t *testing.T) {
 		}
 		wantData(t, storage, p.Folder, volume, disk)
 	}
-	p.Folder, p.Replace, p.Keeps, fault = l.folder, true, func(string) bool { return true }, errors.New("the target is gone")
+	p.Folder = l.folder
+	p.Replace = true
+	p.Keeps = func(string) bool { return true }
+	fault = errors.New("the target is gone")
 	if _, err := p.Make(); !errors.Is(err, fault) {
 		t.Errorf("Make = %v, want %v", err, fault)
 	}

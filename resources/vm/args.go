@@ -40,7 +40,9 @@ func escape(s string) string { return strings.ReplaceAll(s, ",", ",,") }
 
 // args returns the command line without the binary, and the files to pass to QEMU. A VM always starts paused.
 func (v invocation) args() ([]string, *passedFiles) {
-	s, p, files := v.settings, fromInside, &passedFiles{files: v.files}
+	s := v.settings
+	p := fromInside
+	files := &passedFiles{files: v.files}
 	files.add(func() (*os.File, error) { return hostfile.Open(string(v.paths), unix.O_PATH|unix.O_DIRECTORY) })
 	// The note puts the VM's run directory into the command line, where an earlier version of noded looks for
 	// it to find the VMs that it must kill.

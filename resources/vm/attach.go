@@ -46,7 +46,8 @@ func (s Settings) AttachBus(wanted string) (string, error) {
 	has := map[string]bool{USB: s.Tablet, SCSI: s.slotted() || s.SCSIDrive != 0}
 	usesSCSI := slices.ContainsFunc(s.Disks, func(d Disk) bool { return d.Bus == SCSI })
 	if wanted == "" { // Windows has a driver for USB storage; the kernels of many cloud images have only that for virtio SCSI
-		if wanted = SCSI; s.OS == "windows" && !usesSCSI || !has[SCSI] {
+		wanted = SCSI
+		if s.OS == "windows" && !usesSCSI || !has[SCSI] {
 			wanted = USB
 		}
 	}

@@ -100,7 +100,8 @@ func (c Clone) Make(ctx context.Context) (Settings, error) {
 	if err == nil {
 		err = publish(tmp, c.To)
 	}
-	if annexes.end(err == nil); err != nil {
+	annexes.end(err == nil)
+	if err != nil {
 		return Settings{}, errors.Join(err, removeIncomplete(tmp))
 	}
 	if err := os.Remove(filepath.Join(c.To, makingLock)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -192,7 +193,8 @@ func (c Clone) fill(ctx context.Context, home *Home, annexes newAnnexes, old, s 
 		}
 	}
 	home.Copied = func(n int64) {
-		if done += n; c.Copied != nil {
+		done += n
+		if c.Copied != nil {
 			c.Copied(done, total)
 		}
 	}

@@ -49,7 +49,9 @@ func TestEveryImageBecomesADisk(t *testing.T) {
 			root := t.TempDir()
 			sp := spec("a")
 			var done, total int64
-			sp.Image, sp.DiskSize, sp.Copied = path, 0, func(d, all int64) { done, total = d, all }
+			sp.Image = path
+			sp.DiskSize = 0
+			sp.Copied = func(d, all int64) { done, total = d, all }
 			s, err := Create(t.Context(), root, sp)
 			if err != nil {
 				t.Fatal(err)

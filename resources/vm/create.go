@@ -276,7 +276,8 @@ func (d draft) fill(ctx context.Context, dir string) error {
 		}
 	}
 	more := func(n int64) {
-		if done += n; d.copied != nil {
+		done += n
+		if d.copied != nil {
 			d.copied(done, total)
 		}
 	}

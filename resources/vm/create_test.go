@@ -133,7 +133,9 @@ func TestImageIsTheOneThatWasOpened(t *testing.T) {
 		t.Fatal(err)
 	}
 	sp, root := spec("a"), t.TempDir()
-	sp.Image, sp.Opened, sp.DiskSize = path, f, 0
+	sp.Image = path
+	sp.Opened = f
+	sp.DiskSize = 0
 	if _, err := Create(t.Context(), root, sp); err != nil {
 		t.Fatal(err)
 	}

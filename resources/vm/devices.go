@@ -76,7 +76,8 @@ func (s Settings) diskDevice(i int) []string {
 	case SCSI:
 		device = fmt.Sprintf("scsi-hd,id=%s-dev,bus=scsi0.0,scsi-id=%d,lun=0", id, d.Slot)
 	default:
-		if device = "virtio-blk-pci"; d.Slot != 0 {
+		device = "virtio-blk-pci"
+		if d.Slot != 0 {
 			device = fmt.Sprintf("virtio-blk-pci,id=%s-dev,bus=port%d,num-queues=%d", id, d.Slot, s.bootCPUs())
 		}
 	}

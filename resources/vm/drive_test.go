@@ -151,7 +151,9 @@ func TestInterruptedISOChange(t *testing.T) {
 // TestEmptyCDDrive checks that an empty drive accepts an ISO image, and that a VM without a drive
 // returns an error.
 func TestEmptyCDDrive(t *testing.T) {
-	l, h, iso := newLab(t), newHost(t, runDir(t)), medium(t, "drivers.iso")
+	l := newLab(t)
+	h := newHost(t, runDir(t))
+	iso := medium(t, "drivers.iso")
 	m := start(t, h, l)
 	if err := m.ChangeMedium(t.Context(), iso, false); err == nil || !strings.Contains(err.Error(), vm.ErrNoDrive.Error()) {
 		t.Errorf("ChangeMedium without a drive = %v, want ErrNoDrive", err)

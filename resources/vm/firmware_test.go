@@ -24,7 +24,10 @@ func TestHardwareFollowsFromTheSystem(t *testing.T) {
 		s.Networks[0].Model != E1000E || s.Disks[1].Bus != Flash {
 		t.Errorf("settings for Windows = %+v, want UEFI with its flash, Secure Boot, TPM, Hyper-V, a local clock, SATA and e1000e", s)
 	}
-	spec.Hardware.Firmware, spec.Hardware.TPM, spec.Hardware.DiskBus, spec.Hardware.CardModel = BIOS, new(false), SCSI, VirtIO
+	spec.Hardware.Firmware = BIOS
+	spec.Hardware.TPM = new(false)
+	spec.Hardware.DiskBus = SCSI
+	spec.Hardware.CardModel = VirtIO
 	if s = spec.settings(); s.Firmware != "" || s.SecureBoot || s.TPM || s.Disks[0].Bus != SCSI || s.Networks[0].Model != VirtIO ||
 		s.Validate() != nil {
 		t.Errorf("settings with explicit hardware = %+v, Validate() = %v; want valid settings with BIOS, SCSI and virtio, "+
@@ -38,8 +41,14 @@ func TestHardwareFollowsFromTheSystem(t *testing.T) {
 
 func TestBadHardwareIsNamed(t *testing.T) {
 	s := sound()
-	s.Boot, s.OS, s.Firmware, s.Clock, s.OnShutdown, s.SecureBoot, s.Sockets, s.Tags = "tape", "dos", "coreboot", "moon", "maybe", true, 7,
-		make([]string, 33)
+	s.Boot = "tape"
+	s.OS = "dos"
+	s.Firmware = "coreboot"
+	s.Clock = "moon"
+	s.OnShutdown = "maybe"
+	s.SecureBoot = true
+	s.Sockets = 7
+	s.Tags = make([]string, 33)
 	s.Description = strings.Repeat("x", 4097)
 	s.Disks = append(s.Disks, Disk{Path: "b", Format: "raw", Size: 1 << 20, Bus: SATA, Slot: 5},
 		Disk{Path: "c", Format: "raw", Size: 1 << 20, Bus: SCSI}, Disk{Path: "d", Format: "raw", Size: 1 << 20, Bus: "ide"})

@@ -96,7 +96,10 @@ func (h Hardware) applyTo(s Settings) Settings {
 	byOS := func(forWindows, otherwise string) string {
 		return map[bool]string{true: forWindows, false: otherwise}[windows]
 	}
-	s.OS, s.Clock, s.Sockets, s.HyperV = h.OS, cmp.Or(h.Clock, byOS(LocalClock, "")), h.Sockets, windows
+	s.OS = h.OS
+	s.Clock = cmp.Or(h.Clock, byOS(LocalClock, ""))
+	s.Sockets = h.Sockets
+	s.HyperV = windows
 	if s.Firmware = cmp.Or(h.Firmware, byOS(UEFI, "")); s.Firmware == BIOS {
 		s.Firmware = ""
 	}
@@ -107,7 +110,11 @@ func (h Hardware) applyTo(s Settings) Settings {
 	if h.TPM != nil {
 		s.TPM = *h.TPM
 	}
-	s.Boot, s.Drivers, s.OnShutdown, s.Description, s.Tags = h.Boot, h.Drivers, h.OnShutdown, h.Description, h.Tags
+	s.Boot = h.Boot
+	s.Drivers = h.Drivers
+	s.OnShutdown = h.OnShutdown
+	s.Description = h.Description
+	s.Tags = h.Tags
 	s.MaxMemoryMiB, s.MaxCPUs = h.MaxMemoryMiB, h.MaxCPUs
 	if h.Legacy {
 		return s

@@ -38,7 +38,9 @@ func TestHardwareOfAMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Disks = append(s.Disks, second)
-	s.Kernel, s.Initrd, s.Append = k.Image, initrd, "console=ttyS0 quiet"
+	s.Kernel = k.Image
+	s.Initrd = initrd
+	s.Append = "console=ttyS0 quiet"
 	h := newHost(t, runDir(t))
 	m, err := h.Start(t.Context(), s, folder)
 	if err != nil {

@@ -23,7 +23,10 @@ func (s Settings) withAdded(ctx context.Context, q *qmp.Monitor) (Settings, erro
 		return s, err
 	}
 	all := s
-	s.CPUs, s.MemoryMiB, s.AddedCPUs, s.DIMMs = all.bootCPUs(), all.bootMemoryMiB(), nil, nil
+	s.CPUs = all.bootCPUs()
+	s.MemoryMiB = all.bootMemoryMiB()
+	s.AddedCPUs = nil
+	s.DIMMs = nil
 	for _, index := range all.AddedCPUs {
 		if has[cpuID(index)] {
 			s.CPUs, s.AddedCPUs = s.CPUs+1, append(s.AddedCPUs, index)
@@ -41,7 +44,10 @@ func (s Settings) withAdded(ctx context.Context, q *qmp.Monitor) (Settings, erro
 // rerecordCapacity stores the vCPUs and the memory of s in the VM's record, from which the cluster learns its size.
 func (m *Machine) rerecordCapacity(s Settings) error {
 	return m.updateRecord(func(r *record) {
-		r.Settings.CPUs, r.Settings.AddedCPUs, r.Settings.MemoryMiB, r.Settings.DIMMs = s.CPUs, s.AddedCPUs, s.MemoryMiB, s.DIMMs
+		r.Settings.CPUs = s.CPUs
+		r.Settings.AddedCPUs = s.AddedCPUs
+		r.Settings.MemoryMiB = s.MemoryMiB
+		r.Settings.DIMMs = s.DIMMs
 	})
 }
 

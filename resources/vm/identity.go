@@ -67,7 +67,8 @@ func RenewIdentity(folder string) error {
 func renew(fields *yaml.Node, name string) {
 	renewGeneration(fields)
 	for i := 0; i+1 < len(fields.Content); i += 2 {
-		switch value := fields.Content[i+1]; fields.Content[i].Value {
+		value := fields.Content[i+1]
+		switch fields.Content[i].Value {
 		case "name":
 			value.SetString(name)
 		case "uuid":

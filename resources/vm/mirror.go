@@ -142,7 +142,9 @@ func (m *Machine) Mirrored(ctx context.Context) (copied, total int64, equal bool
 			if err == nil && j.Status == qmp.JobConcluded {
 				err = fmt.Errorf("mirroring a disk failed: %s", j.Error)
 			}
-			copied, total, equal = copied+j.Progress, total+j.Total, equal && (j.Status == qmp.JobReady || j.Status == qmp.JobPending)
+			copied = copied + j.Progress
+			total = total + j.Total
+			equal = equal && (j.Status == qmp.JobReady || j.Status == qmp.JobPending)
 		}
 		return err
 	})

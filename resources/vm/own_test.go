@@ -266,6 +266,8 @@ func TestKernelThatOnlyRootMayRead(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	l.settings.Kernel, l.settings.Initrd, l.settings.Append = "vmlinuz", "initrd", img.Append
+	l.settings.Kernel = "vmlinuz"
+	l.settings.Initrd = "initrd"
+	l.settings.Append = img.Append
 	ticks(t, start(t, newHost(t, runDir(t)), l), 5)
 }

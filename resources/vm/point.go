@@ -206,7 +206,9 @@ func (p FromPoint) Settings() (s Settings, text []byte, names map[string]string,
 			}
 			annex := Place{Settings: Settings{Disks: disks}, Folder: p.Folder}.relocated(d.Path, p.Keeps)
 			names[d.Path] = filepath.Join(annex, name(file, "disk"+strconv.Itoa(i)+".raw"))
-			d.Path, d.Format, d.Size = names[d.Path], "raw", cmp.Or(size, d.Size)
+			d.Path = names[d.Path]
+			d.Format = "raw"
+			d.Size = cmp.Or(size, d.Size)
 			disks = append(disks, d)
 		}
 	}
@@ -282,7 +284,8 @@ func (p FromPoint) Make() (Settings, error) {
 	if err == nil {
 		err = p.publish(tmp, unlock)
 	}
-	if annexes.end(err == nil); err != nil {
+	annexes.end(err == nil)
+	if err != nil {
 		return Settings{}, errors.Join(err, removeIncomplete(tmp))
 	}
 	if err := os.Remove(filepath.Join(p.Folder, makingLock)); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -66,7 +66,8 @@ func (h *Host) ProbeAgain(ctx context.Context) (Acceleration, error) {
 	a, err := h.findAccelerator(ctx)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.mu.probed = &a; err != nil {
+	h.mu.probed = &a
+	if err != nil {
 		h.mu.probed = nil
 	}
 	return a, err

@@ -51,7 +51,8 @@ func (r Revival) Settings() (Settings, []byte, error) {
 		return s, text, err
 	}
 	text, s, err := Amend(r.Folder, text, func(fields *yaml.Node) {
-		if setField(fields, "name", name); r.Renew {
+		setField(fields, "name", name)
+		if r.Renew {
 			renew(fields, name)
 		} else {
 			renewGeneration(fields)

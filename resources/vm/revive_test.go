@@ -76,7 +76,9 @@ func (o observer) Err() error {
 
 func TestCopiedDiskAppearsWhenItIsComplete(t *testing.T) {
 	root := t.TempDir()
-	folder, from, observed := filepath.Join(root, "web"), filepath.Join(t.TempDir(), "content"), false
+	folder := filepath.Join(root, "web")
+	from := filepath.Join(t.TempDir(), "content")
+	observed := false
 	during := observer{t.Context(), func() {
 		observed = true
 		if remains, _ := SweepIncomplete(root); len(entries(t, folder)) > 0 || !remains {

@@ -124,7 +124,9 @@ networks:
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.GuestAgent, s.CDDrive, s.VHost = true, true, true // every start adds these settings
+	s.GuestAgent = true
+	s.CDDrive = true
+	s.VHost = true // every start adds these settings
 	args, _ := invocation{settings: s, folder: "/v/web", paths: "/run/web", accel: AccelTCG, taps: []*os.File{nil}}.args()
 	var got []string
 	for i, a := range args {
@@ -174,7 +176,9 @@ func TestSizesAndTimesInSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want.MemoryMiB, want.Disks[0].Size, want.StopTimeout = 2048, 40<<30, 20*time.Minute
+	want.MemoryMiB = 2048
+	want.Disks[0].Size = 40 << 30
+	want.StopTimeout = 20 * time.Minute
 	set := func(memory, size, stop string) []byte {
 		text := regexp.MustCompile(`memory_mib: .*`).ReplaceAllString(string(plain), "memory_mib: "+memory+"\nstop_timeout: "+stop)
 		first := true

@@ -206,7 +206,10 @@ func TestRecordOfAnInterruptedGrowth(t *testing.T) {
 	l = reloaded(t, l)
 	m := start(t, h, l)
 	grown := m.Settings()
-	grown.CPUs, grown.AddedCPUs, grown.MemoryMiB, grown.DIMMs = 2, []int{1}, 192, []vm.DIMM{{MiB: 128}}
+	grown.CPUs = 2
+	grown.AddedCPUs = []int{1}
+	grown.MemoryMiB = 192
+	grown.DIMMs = []vm.DIMM{{MiB: 128}}
 	if err := vm.RerecordCapacity(m, grown); err != nil {
 		t.Fatal(err)
 	}

@@ -75,7 +75,8 @@ func (h *Host) portOn(bridge string, n Network) netbridge.Port {
 // the uplinks of all bridges. NICs stay unchanged if bridges lacks their network, or if the bridge does not exist. A VM
 // that was changed announces itself to the switches. Replug describes the changes; an error does not affect other VMs.
 func (h *Host) Replug(ctx context.Context, bridges map[string]string) (done []string, err error) {
-	if err = netbridge.Repair(); len(bridges) == 0 {
+	err = netbridge.Repair()
+	if len(bridges) == 0 {
 		return nil, err
 	}
 	machines, _, findErr := h.Find(nil)

@@ -39,7 +39,8 @@ func setField(fields *yaml.Node, key, value string) {
 	if value != "" {
 		var name, node yaml.Node
 		name.SetString(key)
-		if node.SetString(value); value == "true" {
+		node.SetString(value)
+		if value == "true" {
 			node.Tag = "!!bool"
 		}
 		fields.Content = append(fields.Content, &name, &node)

@@ -29,7 +29,8 @@ func (s Settings) Variables() (Disk, bool) {
 
 // WithFirmware returns the settings with another firmware, and with or without the disk for its variables.
 func (s Settings) WithFirmware(name string) (Settings, error) {
-	if s.Firmware = name; name == UEFI {
+	s.Firmware = name
+	if name == UEFI {
 		s, _, err := s.withVariables()
 		return s, err
 	}

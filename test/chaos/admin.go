@@ -63,7 +63,8 @@ func (a *admin) chooseVM() bool {
 	reserved, mayMeet := a.meet()
 	free := slices.DeleteFunc(slices.Clone(a.vms), func(vm vmInfo) bool { return (vm.id() == reserved) != mayMeet })
 	busy := slices.DeleteFunc(slices.Clone(free), func(vm vmInfo) bool { return !a.isBusy(vm.id()) })
-	if a.vm = pick(a.random, free); len(busy) > 0 && a.chance(meetShare) {
+	a.vm = pick(a.random, free)
+	if len(busy) > 0 && a.chance(meetShare) {
 		a.vm = pick(a.random, busy)
 	}
 	return a.vm.Name != ""
@@ -82,7 +83,8 @@ func (a *admin) drawOperation() *operation {
 
 // issue runs clusterctl for a command, sometimes with a Ctrl-C, and records it.
 func (a *admin) issue(c *command, args ...string) rig.Result {
-	if c.text = strings.Join(args, " "); c.vm == "" {
+	c.text = strings.Join(args, " ")
+	if c.vm == "" {
 		c.vm = a.vm.id()
 	}
 	args = append(args, "--timeout", commandTimeout)

@@ -36,12 +36,17 @@ func TestChaos(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := options{seed: *seed, bin: *bin, logs: logs, progress: t.Logf}
-	o.nodes, o.admins, o.round, o.faults = 2, 3, 15*time.Second, []string{"full-target"}
+	o.nodes = 2
+	o.admins = 3
+	o.round = 15 * time.Second
+	o.faults = []string{"full-target"}
 	o.teamTime = 4 * time.Second
 	o.without = strings.FieldsFunc(*without, func(r rune) bool { return r == ',' })
 	if *minutes > 0 {
 		o.total, o.round = time.Duration(*minutes*float64(time.Minute)), 40*time.Second
-		o.nodes, o.admins, o.faults = 3, 4, strings.Split(*faultNames, ",")
+		o.nodes = 3
+		o.admins = 4
+		o.faults = strings.Split(*faultNames, ",")
 		o.teamTime = 25 * time.Second
 	}
 	if *onlyTeams {

@@ -184,7 +184,8 @@ func (r *run) checkProcesses(ctx context.Context) error {
 		}
 	}
 	slices.Sort(want)
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		errs = append(errs, fmt.Errorf("the QEMUs are %v, but the running VMs are %v", got, want))
 	}
 	return errors.Join(errs...)

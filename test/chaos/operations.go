@@ -266,7 +266,8 @@ func (a *admin) clone() {
 		return
 	}
 	res := a.issue(c, append([]string{"vm", "clone", a.vm.Name, c.vm, "--volume", volume}, from...)...)
-	if m.end = min(m.end, c.until()); res.Status == 0 {
+	m.end = min(m.end, c.until())
+	if res.Status == 0 {
 		a.issue(&command{vm: c.vm}, "vm", "add", c.vm)
 	}
 }

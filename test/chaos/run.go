@@ -108,7 +108,8 @@ func play(ctx context.Context, o options) (_ []violation, err error) {
 func chooseFaults(names []string) (lots []fault, err error) {
 	known := []string{"all"}
 	for _, f := range faults {
-		if known = append(known, f.name); slices.Contains(names, f.name) || slices.Contains(names, "all") {
+		known = append(known, f.name)
+		if slices.Contains(names, f.name) || slices.Contains(names, "all") {
 			lots = append(lots, slices.Repeat([]fault{f}, f.weight)...)
 		}
 	}

@@ -98,7 +98,8 @@ func (a *actor) restoreDisk() {
 func (a *actor) undo() {
 	if e := a.anyEntry(); e.ID != "" {
 		args := []string{"trash", "restore", e.ID, "--yes"}
-		if a.vm.name = e.Machine; e.Kind != "disk" && e.Kind != "reverted" && a.random.IntN(3) == 0 {
+		a.vm.name = e.Machine
+		if e.Kind != "disk" && e.Kind != "reverted" && a.random.IntN(3) == 0 {
 			args = append(args, "--as", a.newName())
 		}
 		a.issue("undo", args...)

@@ -46,7 +46,8 @@ func followFirstHour(t *testing.T, s *stage.Stage) {
 				if m == nil {
 					t.Fatalf("the manual's line %q is not a prompt followed by a command", command)
 				}
-				if ran++; strings.HasPrefix(m[2], "read ") {
+				ran++
+				if strings.HasPrefix(m[2], "read ") {
 					continue // its input is already known
 				}
 				out, code := s.Sh(m[1], fmt.Sprintf("cd /run && LINE='%s' && %s", line, m[2]))

@@ -173,7 +173,8 @@ func newNodeGetsIn(s *stage.Stage) {
 	line := ""
 	s.Eventually("s3 knows that it was removed", func() error {
 		out, errs, code := s.Ctl("s3", "node", "enroll")
-		if line = strings.TrimSpace(out); code != 0 {
+		line = strings.TrimSpace(out)
+		if code != 0 {
 			return errors.New(errs)
 		}
 		return nil

@@ -138,7 +138,8 @@ func (p *pings) Write(text []byte) (int, error) {
 		if !whole {
 			return len(text), nil
 		}
-		if p.rest = rest; bytes.Contains(line, []byte("bytes from "+guestHost)) {
+		p.rest = rest
+		if bytes.Contains(line, []byte("bytes from "+guestHost)) {
 			p.at = append(p.at, time.Now())
 		}
 	}

@@ -17,7 +17,11 @@ func TestDaemons(t *testing.T) {
 	for _, d := range daemons {
 		must(t, os.WriteFile(filepath.Join(bin, d), []byte("#!/bin/sh\necho \"$0 $*\"\nexec sleep 1000\n"), 0o755))
 	}
-	l := raise(t, func(o *Options) { o.Bin, o.NoDaemons, o.Nodes = bin, false, 1 })
+	l := raise(t, func(o *Options) {
+		o.Bin = bin
+		o.NoDaemons = false
+		o.Nodes = 1
+	})
 	ctx := testContext(t)
 	running := func(want string) {
 		t.Helper()

@@ -48,7 +48,9 @@ func backups(t *testing.T, a, b *client) {
 	on := func(c *client) *store.Store {
 		return store.New(store.Options{Dir: filepath.Join(c.dir, "share", "копии 1")})
 	}
-	onA, onB, third := on(a), on(b), store.New(store.Options{Dir: folder})
+	onA := on(a)
+	onB := on(b)
+	third := store.New(store.Options{Dir: folder})
 	must(t, onA.Init(ctx))
 	disk := bytes.Repeat([]byte{1}, 8*protection.BlockSize)
 	write := func(s *store.Store, id string, meanwhile func()) (protection.Point, error) {
@@ -96,7 +98,8 @@ func backups(t *testing.T, a, b *client) {
 		time.AfterFunc(time.Second, cancel)
 		return oneDisk(disk), nil
 	})
-	if a.plug(t); !errors.Is(err, context.Canceled) {
+	a.plug(t)
+	if !errors.Is(err, context.Canceled) {
 		t.Errorf("canceled Write with the cable pulled = %v, want Canceled", err)
 	}
 	adds(onA, "9", "7")

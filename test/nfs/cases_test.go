@@ -9,7 +9,9 @@ const plain = "vers=4.2,hard,timeo=50,retrans=2"
 func inside(t *testing.T) {
 	s := &server{}
 	s.start(t)
-	a, b, twin := newClient(t, 1, "a"), newClient(t, 2, "b"), newClient(t, 3, "a")
+	a := newClient(t, 1, "a")
+	b := newClient(t, 2, "b")
+	twin := newClient(t, 3, "a")
 	t.Run("Mounts", func(t *testing.T) { mounts(t, a) })
 	a.mount(t, "share", plain, 0)
 	b.mount(t, "share", plain, 0)

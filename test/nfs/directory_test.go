@@ -17,7 +17,9 @@ func directoryIsTested(t *testing.T, a, b *client) {
 		must(t, os.MkdirAll(path, 0o755))
 		return directory.New(path)
 	}
-	onA, onB, other := adopted(a, "adopted"), adopted(b, "adopted"), adopted(b, "another")
+	onA := adopted(a, "adopted")
+	onB := adopted(b, "adopted")
+	other := adopted(b, "another")
 	// Cached lookups must not be trusted later.
 	if err := onB.Marked(ctx, "id"); err == nil {
 		t.Error("Marked succeeded before Mark")

@@ -102,7 +102,9 @@ func lateWrites(t *testing.T) {
 	const writers, runs = 32, 12
 	ctx, s := t.Context(), newTarget(t)
 	file := s.add(t, 1<<20, 700, true)
-	a, b, c := gate(t, s.connect(t, 1), 0xa), gate(t, s.connect(t, 2), 0xb), gate(t, s.connect(t, 3), 0xc)
+	a := gate(t, s.connect(t, 1), 0xa)
+	b := gate(t, s.connect(t, 2), 0xb)
+	c := gate(t, s.connect(t, 3), 0xc)
 	data := func() []byte { d, err := os.ReadFile(file); must(t, err); return d }
 	during := 0
 	for n := range runs {

@@ -56,7 +56,8 @@ type group struct {
 func parseGroups(args []string) []group {
 	groups := make([]group, 1)
 	for _, arg := range args {
-		switch last := &groups[len(groups)-1]; {
+		last := &groups[len(groups)-1]
+		switch {
 		case arg == "+":
 			groups = append(groups, group{})
 		case arg == "-background":

@@ -74,7 +74,8 @@ func (r *runner) runGroups(ctx context.Context, groups []group, packages [][]str
 		}
 		rs, err := r.goTest(ctx, args, (*exec.Cmd).Start)
 		maps.Copy(r.results, rs)
-		if errs[i] = err; err == nil {
+		errs[i] = err
+		if err == nil {
 			errs[i] = r.retryFailures(ctx, g, rs)
 		}
 	}

@@ -300,7 +300,8 @@ func (p *backupPlay) around(moment time.Time) (least, most uint64) {
 		if s.until.Before(moment) {
 			least = s.last
 		}
-		if most = s.last + 1; i > 0 && p.seen[i-1].from.After(moment.Add(delay)) && s.last > p.seen[i-1].last {
+		most = s.last + 1
+		if i > 0 && p.seen[i-1].from.After(moment.Add(delay)) && s.last > p.seen[i-1].last {
 			break
 		}
 	}

@@ -91,7 +91,8 @@ func (e earlyStart) cut(node string) {
 	e.Start(node)
 	e.Eventually(node+" has its volume again", func() error {
 		st, err := e.StatusOf(node)
-		if e.Release(node, st); err != nil {
+		e.Release(node, st)
+		if err != nil {
 			return err
 		} else if volumes := e.Must(node, "csv", "list", "-o", "json"); st.Node(node) != "up" || strings.Count(volumes, `"direct"`) < 2 {
 			return fmt.Errorf("it is %s: %s", st.Node(node), volumes)
@@ -110,7 +111,9 @@ func (e earlyStart) cutEachPhase(system string) {
 	e.cut("s1")
 	<-ended
 
-	starts, leavesSource, merges := e.hold("start"), e.hold("disk-copy-end"), e.hold("merge")
+	starts := e.hold("start")
+	leavesSource := e.hold("disk-copy-end")
+	merges := e.hold("merge")
 	ended = e.inBackground()
 	starts()
 	e.cut(e.owner("s1"))

@@ -351,7 +351,8 @@ func ownerLosesItsPath(s *stage.Stage) {
 	checkJournal(s, "s1", lastAcknowledgedOn(s, "s2"))
 	s.Tell("the group runs on s1 %v after s2 lost its path", time.Since(cut).Round(time.Second))
 	events := s.Must("s1", "events")
-	if s.Tell("%s", events); strings.Contains(events, "failed on s2: it failed to start") {
+	s.Tell("%s", events)
+	if strings.Contains(events, "failed on s2: it failed to start") {
 		s.Fatalf("the group was restarted on a node without a path to its LUN")
 	}
 	if _, err, code := s.Ctl("s1", "group", "move", "db", "--to", "s2"); code == 0 || !strings.Contains(err, "it has no path to") {

@@ -67,7 +67,9 @@ func awaitRestart(s *stage.Stage, on string, before, boots int, pid string) {
 func qemuHangs(s *stage.Stage) {
 	s.Home("s1")
 	watch(s, "qemu", "reset")
-	before, boots, pid := countResets(s), len(s.Console().Boots), pidOf(s, "s1")
+	before := countResets(s)
+	boots := len(s.Console().Boots)
+	pid := pidOf(s, "s1")
 
 	s.FreezeOne("s1", qemu)
 	s.Pass(5 * time.Second)
@@ -100,7 +102,9 @@ func movesOn(s *stage.Stage) {
 	s.Home("s1")
 	watch(s, "agent", "move")
 	untilAgent(s, "s1", "well")
-	boots, before, restarts := len(s.Console().Boots), epochOf(s), len(eventsOf(s, "guest-restarted"))
+	boots := len(s.Console().Boots)
+	before := epochOf(s)
+	restarts := len(eventsOf(s, "guest-restarted"))
 	s.Must("s1", "group", "set", stage.Machine, "--watch-service", "/bin/busybox killall -STOP agent")
 	s.Eventually("the VM migrates", func() error {
 		if len(eventsOf(s, "guest-moved")) == 0 {

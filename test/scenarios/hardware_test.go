@@ -166,7 +166,8 @@ func changesCut(s *stage.Stage) {
 func outputOnS2(s *stage.Stage, args ...string) (out string) {
 	s.Eventually("a response to "+strings.Join(args, " "), func() error {
 		text, errs, code := s.Ctl("s2", args...)
-		if out = text; code != 0 {
+		out = text
+		if code != 0 {
 			return fmt.Errorf("exit status %d: %s", code, errs)
 		}
 		return nil

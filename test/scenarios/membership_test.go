@@ -39,7 +39,8 @@ func awaitMembers(s *stage.Stage, by string, want ...string) {
 			}
 			names = append(names, n.Name)
 		}
-		if slices.Sort(names); st.Stale || !slices.Equal(names, want) {
+		slices.Sort(names)
+		if st.Stale || !slices.Equal(names, want) {
 			return fmt.Errorf("they are %v, stale %v", names, st.Stale)
 		}
 		return nil

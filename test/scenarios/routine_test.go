@@ -53,7 +53,8 @@ func plannedActions(s *stage.Stage) {
 
 	for line := range strings.Lines(s.Must("s2", "events", "-o", "json", "--after", "0")) {
 		var e struct{ Level string }
-		if s.Check(json.Unmarshal([]byte(line), &e)); e.Level != "info" {
+		s.Check(json.Unmarshal([]byte(line), &e))
+		if e.Level != "info" {
 			s.Fatalf("a planned action raised an alarm: %s", line)
 		}
 	}

@@ -162,7 +162,8 @@ func TestDocumentsNameScenariosThatExist(t *testing.T) {
 				if i%2 == 0 {
 					continue // a separator between two names
 				}
-				if found++; !slices.ContainsFunc(all, func(sc scenario) bool { return sc.name == name }) {
+				found++
+				if !slices.ContainsFunc(all, func(sc scenario) bool { return sc.name == name }) {
 					t.Errorf("%s names the scenario %s, and there is none", page, name)
 				}
 			}

@@ -61,7 +61,8 @@ func (f *fleet) awaitWrites() {
 	for _, name := range f.names {
 		before := len(f.reports[name])
 		f.Eventually(name+" writes", func() error {
-			if f.poll(); len(f.reports[name]) < before+3 {
+			f.poll()
+			if len(f.reports[name]) < before+3 {
 				return fmt.Errorf("it has reported %d times, and %d before", len(f.reports[name]), before)
 			}
 			return nil

@@ -128,7 +128,8 @@ func (g *generations) expectNew(s *stage.Stage, machine, after string, boots boo
 	if now.generation == noGeneration || slices.Contains(g.known, now.generation) || (now.boot != g.last.boot) != boots {
 		s.Fatalf("after %s the guest reports %v; want a generation ID that is none of %v, and a boot = %v", after, now, g.known, boots)
 	}
-	if g.known = append(g.known, now.generation); machine == dc {
+	g.known = append(g.known, now.generation)
+	if machine == dc {
 		g.last = now
 	}
 	s.Tell("after %s the generation ID is new: %s", after, now.generation)

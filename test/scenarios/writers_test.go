@@ -171,7 +171,8 @@ func judgeLines(text string, nodes []string, lines int) (turns int, err error) {
 		if line != lineOf(node, next[node]) {
 			return 0, fmt.Errorf("line %d is %q; number %d of %s was due", n+1, line, next[node], node)
 		}
-		if next[node]++; node != before {
+		next[node]++
+		if node != before {
 			turns++
 		}
 		before = node

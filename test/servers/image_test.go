@@ -169,7 +169,8 @@ func serverFiles(t *testing.T) map[string]string {
 	for i, nic := range nics {
 		files["/etc/systemd/network/05-"+nic.name+".link"] = fmt.Sprintf("[Match]\nPath=pci-0000:00:%02x.0\n[Link]\nName=%s\n",
 			firstNICSlot+i, nic.name)
-		if subnet := switches[nic.network]; nic.network != "clients" {
+		subnet := switches[nic.network]
+		if nic.network != "clients" {
 			files["/etc/systemd/network/30-"+nic.name+".network"] = fmt.Sprintf("[Match]\nName=%s\n[Network]\nAddress=%s.11/24\n"+
 				"LinkLocalAddressing=no\n", nic.name, subnet)
 			files["/etc/network/interfaces.d/"+nic.name] = fmt.Sprintf("auto %[1]s\niface %[1]s inet static\n  address %[2]s.12/24\n",

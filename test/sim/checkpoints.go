@@ -159,7 +159,8 @@ func (f folders) WriteIndex(ctx context.Context, folder string, cp *pb.Checkpoin
 	if err != nil {
 		return err
 	}
-	if d.index = proto.CloneOf(cluster.StoredCheckpoints(cp)); reverted && cp.Top == cp.Reverted {
+	d.index = proto.CloneOf(cluster.StoredCheckpoints(cp))
+	if reverted && cp.Top == cp.Reverted {
 		d.want = maps.Clone(d.at[cp.Current])
 		f.c.w.done.Reverts++
 	}
@@ -267,7 +268,8 @@ func (p layeredProcess) Follow(ctx context.Context, cp *pb.Checkpoints) error {
 	case top == cp.Top:
 		m.layers = want
 	case len(want) > 1 && top == want[len(want)-2]:
-		if d := p.c.w.checks.layers.of(m.group); cp.Top == cp.Current && !cluster.CheckpointOf(cp, cp.Current).Complete {
+		d := p.c.w.checks.layers.of(m.group)
+		if cp.Top == cp.Current && !cluster.CheckpointOf(cp, cp.Current).Complete {
 			d.at[cp.Current] = maps.Clone(d.want)
 			p.c.w.done.Checkpoints++
 		}
@@ -309,7 +311,9 @@ func (p layeredProcess) Remember(ctx context.Context, cp *pb.Checkpoints) (*pb.S
 
 // Merge implements checkpoint.Process.
 func (p layeredProcess) Merge(ctx context.Context, _ *pb.Checkpoints, merge cluster.Merge, _ checkpoint.Progress) error {
-	m, upper, lower := p.m, merge.Layers[len(merge.Layers)-1], merge.Layers[len(merge.Layers)-2]
+	m := p.m
+	upper := merge.Layers[len(merge.Layers)-1]
+	lower := merge.Layers[len(merge.Layers)-2]
 	err := folders{p.c}.copyDown(ctx, p.Folder(), merge, func() error { return p.answers(ctx) })
 	if err == nil && merge.Top {
 		err = p.hold(ctx)

@@ -45,7 +45,9 @@ func (c *claimCheck) applied(s *pb.State) {
 	if c.w.opt.Theme != claimsTheme.name {
 		return
 	}
-	c.volumes, c.tokens, c.copying = map[string]string{}, map[uint64]bool{}, map[string]bool{}
+	c.volumes = map[string]string{}
+	c.tokens = map[uint64]bool{}
+	c.copying = map[string]bool{}
 	for name, g := range s.Groups {
 		c.volumes[name], c.copying[name] = g.Volume, g.StorageMove.GetStep() == pb.StorageStep_STORAGE_STEP_COPYING
 	}

@@ -163,7 +163,9 @@ func (c *clusterd) sendAll(ms []*raftpb.Message, generation uint64) {
 }
 
 func (c *clusterd) frame(to uint64, m *raftpb.Message, generation uint64) {
-	from, hosted, incarnation := c.n.id, c.routes.Hosting(), c.incarnation
+	from := c.n.id
+	hosted := c.routes.Hosting()
+	incarnation := c.incarnation
 	if m != nil {
 		m = proto.Clone(m).(*raftpb.Message)
 		c.w.untime(m, from, to)

@@ -21,7 +21,8 @@ func (h *handle) Pause(ctx context.Context) error {
 	for m.busy && !m.p.dead && ctx.Err() == nil {
 		h.c.w.e.sleep(20 * time.Millisecond)
 	}
-	if m.mig.settling = false; m.busy || m.p.dead {
+	m.mig.settling = false
+	if m.busy || m.p.dead {
 		return errMachine
 	}
 	if m.running {

@@ -188,7 +188,10 @@ func (p *process) kill() {
 	if p.dead {
 		return
 	}
-	p.dead, p.backlog, p.due, p.waits = true, nil, nil, nil
+	p.dead = true
+	p.backlog = nil
+	p.due = nil
+	p.waits = nil
 	ends := p.ends
 	p.ends = nil
 	for _, e := range ends {

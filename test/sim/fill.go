@@ -54,7 +54,9 @@ func (f folders) fill(ctx context.Context, name string) error {
 		f.c.w.e.sleep(100 * time.Millisecond)
 		return nil
 	}
-	id, epoch, folder := g.Checkpoints.Fill.Id, g.Epoch, f.c.agent.HomeOf(name)
+	id := g.Checkpoints.Fill.Id
+	epoch := g.Epoch
+	folder := f.c.agent.HomeOf(name)
 	begun := g.Checkpoints.FillProgress.GetPosition()
 	if begun > 0 {
 		f.c.w.done.ResumedFills++

@@ -192,7 +192,8 @@ func (f *faults) disaster(x fault) (string, func()) {
 	over, before := false, w.incarnation
 	var left, lost []*node
 	for i := range w.nodes {
-		if o := w.nodes[(x.a+i)%len(w.nodes)]; i < keep {
+		o := w.nodes[(x.a+i)%len(w.nodes)]
+		if i < keep {
 			left = append(left, o)
 		} else {
 			lost = append(lost, o)
@@ -209,7 +210,8 @@ func (f *faults) disaster(x fault) (string, func()) {
 		if over || f.calmed || w.incarnation != before {
 			return
 		}
-		if one := left[w.e.rand.IntN(len(left))]; x.b%2 == 0 {
+		one := left[w.e.rand.IntN(len(left))]
+		if x.b%2 == 0 {
 			_ = one.force()
 		} else { // several administrators force quorum independently
 			for _, n := range left {

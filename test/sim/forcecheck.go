@@ -75,7 +75,8 @@ func (c *forceCheck) forced(n *node, before, applied uint64, state consensus.Sta
 // is not excused.
 func (w *world) twoClusters(a *node, inA uint64, b *node, inB uint64) bool {
 	if inA > inB {
-		a, inA, inB = b, inB, inA
+		a = b
+		inA, inB = inB, inA
 	}
 	if inA == inB || a.promised >= inB {
 		return false

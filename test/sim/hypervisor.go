@@ -68,7 +68,9 @@ func (m *machine) run(why string) {
 	if m.running || m.p.dead || m.paused == "internal-error" {
 		return
 	}
-	m.running, m.ran, m.paused = true, true, ""
+	m.running = true
+	m.ran = true
+	m.paused = ""
 	m.n.w.tell(m.n.name, "runs %s, process %d: %s", m.group, m.pid, why)
 	if m.from != nil {
 		m.n.w.checks.save.runs(m)

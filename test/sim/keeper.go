@@ -75,7 +75,9 @@ func (k keeperClient) Status(
 ) (*connect.Response[keeperpb.StatusResponse], error) {
 	res := &keeperpb.StatusResponse{}
 	return answerOf(res, k.call(ctx, func(d *noded) error {
-		res.State, res.NodeEpoch, res.Lease = d.state, d.conf.epoch, &keeperpb.LeaseStatus{
+		res.State = d.state
+		res.NodeEpoch = d.conf.epoch
+		res.Lease = &keeperpb.LeaseStatus{
 			Valid: d.lease.Valid(d.n.mono()), SpanMs: d.lease.Span().Milliseconds(),
 		}
 		res.LeaseMs, res.HeartbeatMs = d.conf.lease.Milliseconds(), d.conf.beat.Milliseconds()

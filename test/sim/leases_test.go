@@ -22,7 +22,10 @@ var scripts = map[string]func(seed uint64) Options{
 }
 
 func scripted(seed uint64, opt Options) Options {
-	opt.Seed, opt.Nodes, opt.Groups, opt.Length = seed, 3, 1, 40*time.Second
+	opt.Seed = seed
+	opt.Nodes = 3
+	opt.Groups = 1
+	opt.Length = 40 * time.Second
 	return opt
 }
 
@@ -79,7 +82,8 @@ func cutWhileStarting(takes time.Duration) func(*world) {
 		w.e.after(8*time.Second, nil, func() {
 			owner := w.node(w.nodes[0].clusterd.db.State().Groups[w.groups[0]].Owner)
 			for _, n := range w.nodes {
-				if n.slowStart = 0; n != owner {
+				n.slowStart = 0
+				if n != owner {
 					link(w, owner, n, true)
 					w.e.after(5*time.Second, nil, func() { link(w, owner, n, false) })
 				}

@@ -40,7 +40,11 @@ type lun struct {
 
 func newLUN(w *world, name string, size int64) *lun {
 	l := &lun{w: w, name: name, table: disk.NewMemory(size, blockSize), s: newStore(w.e)}
-	l.table.SetInfo(func(i *disk.Info) { i.ID, i.URL, i.Serial = "naa."+name, "iscsi://san/"+name, name })
+	l.table.SetInfo(func(i *disk.Info) {
+		i.ID = "naa." + name
+		i.URL = "iscsi://san/" + name
+		i.Serial = name
+	})
 	l.forgets = w.e.chance(2)
 	if l.forgets {
 		l.table.SetCapabilities(func(c *disk.Capabilities) { c.Persist = false })

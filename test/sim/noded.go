@@ -153,7 +153,8 @@ func (c *clusterd) holdRenewal(node, epoch uint64, answer func(leaseAnswer)) {
 		}
 		c.onChange = append(c.onChange, func() { try(false) })
 	}
-	if try(false); !answered {
+	try(false)
+	if !answered {
 		c.w.e.after(c.n.real(p.LeaseBeat), c.p, func() { try(true) })
 	}
 }
@@ -184,7 +185,9 @@ func (d *noded) granted(from, epoch uint64, sent time.Duration, a leaseAnswer) b
 	if err != nil || until <= now || d.state == "active" && d.until <= now {
 		return false
 	}
-	d.until, d.leader, d.in = until, from, a.in
+	d.until = until
+	d.leader = from
+	d.in = a.in
 	d.n.hold(until)
 	if d.state == "waiting" {
 		d.state = "active"
@@ -410,13 +413,18 @@ func (d *noded) configure(epoch uint64, lease, beat time.Duration) error {
 		return errors.New("that epoch cannot begin")
 	}
 	before := *k
-	k.configured, k.epoch, k.lease, k.beat = true, epoch, lease, beat
+	k.configured = true
+	k.epoch = epoch
+	k.lease = lease
+	k.beat = beat
 	if err := d.save(); err != nil {
 		*k = before
 		return err
 	}
 	if !before.configured || before.epoch != epoch {
-		d.lease, d.until, d.leader = fence.Lease{}, 0, 0
+		d.lease = fence.Lease{}
+		d.until = 0
+		d.leader = 0
 		d.enterEpoch()
 	}
 	return nil

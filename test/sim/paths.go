@@ -121,7 +121,9 @@ func (x *nexus) send(on *login, arrive func(on *login), lost func()) {
 
 // hang blocks one path of a node, or of all nodes.
 func (f *faults) hang(n *node, x fault) (string, func()) {
-	nodes, path, what := []*node{n}, x.b%2, n.name
+	nodes := []*node{n}
+	path := x.b % 2
+	what := n.name
 	if x.kind.name == "controller hangs" {
 		nodes, what = slices.Clone(f.w.nodes), "all nodes"
 	}

@@ -81,7 +81,9 @@ func (r *relay) step() {
 	case src.mig.state == migration.TransferWaiting && r.goOn:
 		src.mig.state = migration.TransferDevice
 	case src.mig.state == migration.TransferDevice && dst.mig.state == migration.TransferActive:
-		dst.mig.state, dst.mig.run, dst.stint = migration.TransferCompleted, migration.Paused, src.stint
+		dst.mig.state = migration.TransferCompleted
+		dst.mig.run = migration.Paused
+		dst.stint = src.stint
 	case src.mig.state == migration.TransferDevice:
 		src.mig.state, src.mig.run = migration.TransferCompleted, migration.Sent
 	}

@@ -69,7 +69,8 @@ func (c *reserveCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command)
 	if now.spare >= 0 && !now.carries(0) {
 		c.w.fail("reserve", "%d VMs have lost their nodes and do not fit on the others, although capacity was reserved: %+v", now.lost, now.up)
 	}
-	if k := cmd.GetGroupDesire(); grows && set.GetRefuse() && c.reached(s) {
+	k := cmd.GetGroupDesire()
+	if grows && set.GetRefuse() && c.reached(s) {
 		if n := int(set.Reserve); n < len(now.up) && !now.carries(n) {
 			c.w.fail("reserve", "%s was admitted, but no capacity is left for the loss of %d nodes: %+v", k.GetName(), n, now.up)
 		}

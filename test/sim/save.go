@@ -126,7 +126,10 @@ func (s machines) Restore(ctx context.Context, folder, path string, _ vm.StateIn
 		m.quit()
 		return nil, errMachine
 	}
-	m.mig.state, m.mig.run, m.stint, m.from = migration.TransferCompleted, migration.Paused, f.stint, f
+	m.mig.state = migration.TransferCompleted
+	m.mig.run = migration.Paused
+	m.stint = f.stint
+	m.from = f
 	s.c.w.moment(whenRestored, s.c.n, 5*time.Millisecond)
 	return mc, nil
 }

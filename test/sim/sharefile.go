@@ -74,7 +74,9 @@ func (h *shareHead) Lock(ctx context.Context) error {
 		case held != nil && held != h:
 			held.m.expire()
 		}
-		h.f.holder, h.locked, h.lost = h, true, false
+		h.f.holder = h
+		h.locked = true
+		h.lost = false
 		return nil
 	})
 }

@@ -426,7 +426,8 @@ func pickTheme(r *rand.Rand, name string) *theme {
 		}
 	}
 	i := slices.IndexFunc(themes, func(t theme) bool { return t.name == name })
-	if drawn := r.IntN(2 * len(themes)); i < 0 {
+	drawn := r.IntN(2 * len(themes))
+	if i < 0 {
 		i = max(0, drawn-len(themes))
 	}
 	return &themes[i]

@@ -114,7 +114,8 @@ func (a *attached) claimAndUnmap(c *coordinator) {
 	store := func(ctx context.Context) error { return a.g.WriteAt(ctx, block, claimOffset) }
 	// No client gets the space before the release is stored, so a fenced coordinator gives out nothing.
 	release := func(claim uint64) {
-		if clear(block); send(store) {
+		clear(block)
+		if send(store) {
 			w.checks.unmap.released[claim] = true
 		}
 	}

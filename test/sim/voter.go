@@ -90,7 +90,9 @@ type voter struct {
 const maxInbox = 1024
 
 func (c *clusterd) startVoter(cfg consensus.VoterConfig, db *replica, changed func()) (*voter, error) {
-	cfg.TickEvery, cfg.Machine, cfg.Logger = c.n.w.profile.Tick, db, raftLog{c}
+	cfg.TickEvery = c.n.w.profile.Tick
+	cfg.Machine = db
+	cfg.Logger = raftLog{c}
 	v := &voter{
 		c: c, db: db, ctx: newContext(context.Background()), done: make(chan struct{}), changed: changed,
 		waiting: map[uint64]func(*pb.Result){}, reads: map[uint64]func(uint64){}, witness: cfg.Witness, gen: cfg.Generation,
@@ -169,7 +171,8 @@ func (v *voter) run() {
 		batch := v.inbox[:min(len(v.inbox), 64)]
 		v.inbox = v.inbox[len(batch):]
 		for _, f := range batch {
-			if f(); v.err != nil {
+			f()
+			if v.err != nil {
 				return
 			}
 		}

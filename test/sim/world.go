@@ -161,7 +161,9 @@ func (d *Done) add(o Done) {
 	d.ReplicaPoints += o.ReplicaPoints
 	d.SiteFailovers += o.SiteFailovers
 	d.Plugged += o.Plugged
-	d.Checkpoints, d.Reverts, d.Merges = d.Checkpoints+o.Checkpoints, d.Reverts+o.Reverts, d.Merges+o.Merges
+	d.Checkpoints = d.Checkpoints + o.Checkpoints
+	d.Reverts = d.Reverts + o.Reverts
+	d.Merges = d.Merges + o.Merges
 	d.Fills, d.ResumedFills = d.Fills+o.Fills, d.ResumedFills+o.ResumedFills
 	d.Broken += o.Broken
 	d.Forced += o.Forced
@@ -246,7 +248,12 @@ func Run(opt Options) (res Result) {
 			res.Violation = v
 		}
 		w.e.close()
-		res.Seed, res.Simulated, res.Hash, res.Story, res.Faults, res.Done = opt.Seed, w.e.now, w.e.hash, w.story, len(w.faults.plan), w.done
+		res.Seed = opt.Seed
+		res.Simulated = w.e.now
+		res.Hash = w.e.hash
+		res.Story = w.story
+		res.Faults = len(w.faults.plan)
+		res.Done = w.done
 	}()
 	w.begin()
 	if opt.Length = w.opt.Length; opt.Until == 0 || opt.Until > opt.Length {
@@ -283,7 +290,8 @@ func newWorld(opt Options) *world {
 		w.profile = cluster.Profiles()[0]
 	}
 	w.pauseFirst = e.chance(3)
-	if w.logSize = localSize; opt.Groups == 0 && e.chance(2) {
+	w.logSize = localSize
+	if opt.Groups == 0 && e.chance(2) {
 		w.logSize = journal.MinSize
 	}
 	if opt.Groups > 100 {

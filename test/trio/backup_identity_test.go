@@ -171,7 +171,8 @@ func TestRetentionContinuesBesideADamagedIndex(t *testing.T) {
 	third, fourth := b.night("m"), b.night("m")
 	b.awaitPoints("m", bad, third, fourth)
 	list, err := b.api.BackupList(t.Context(), connect.NewRequest(&apipb.BackupListRequest{}))
-	if b.must(nil, err); len(list.Msg.Faults) != 1 || !strings.Contains(list.Msg.Faults[0], "backup remove m@"+bad.Id) {
+	b.must(nil, err)
+	if len(list.Msg.Faults) != 1 || !strings.Contains(list.Msg.Faults[0], "backup remove m@"+bad.Id) {
 		t.Errorf("the list has the faults %q, want one for %s, by which `backup list` fails", list.Msg.Faults, bad.Id)
 	}
 	b.Until("the damaged point is removed", func() bool { // the removal of the expired restore point may still hold the lock
@@ -196,7 +197,8 @@ func TestBareMountPointDoesNotPassForTheTarget(t *testing.T) {
 	}
 	b.must(nil, os.WriteFile(filepath.Join(b.target, "quorate-backups.json"), []byte(`{"format": 1}`), 0o600)) // as earlier versions did
 	res, err := b.api.BackupTargetList(t.Context(), connect.NewRequest(&apipb.BackupTargetListRequest{}))
-	if b.must(nil, err); !strings.Contains(res.Msg.Targets[0].Fault, "is mounted") {
+	b.must(nil, err)
+	if !strings.Contains(res.Msg.Targets[0].Fault, "is mounted") {
 		t.Errorf("the target has the fault %q, want one about its mount", res.Msg.Targets[0].Fault)
 	}
 	b.create("web", "data")

@@ -62,7 +62,8 @@ func TestSiteFailoverLeavesTheRestorePointsAlone(t *testing.T) {
 	a.must(a.api.BackupScheduleSet(t.Context(), connect.NewRequest(&apipb.BackupScheduleSetRequest{All: true, Every: new("1h")})))
 	a.Until("the schedule has backed up the other VM", func() bool { return len(a.points("other")) > 0 })
 	jobs, err := a.api.BackupJobs(t.Context(), connect.NewRequest(&apipb.BackupJobsRequest{Machine: "m"}))
-	if a.must(nil, err); len(jobs.Msg.Jobs) != 2 {
+	a.must(nil, err)
+	if len(jobs.Msg.Jobs) != 2 {
 		t.Errorf("m has had the jobs %v, want only the two from before the failover", jobs.Msg.Jobs)
 	}
 	a.awaitPoints("m", first, second)

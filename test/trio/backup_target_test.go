@@ -50,7 +50,8 @@ func TestTargetOfAnEarlierVersionGetsAnID(t *testing.T) {
 	if fault := b.targetFault(); fault != "" {
 		t.Errorf("fault of the target after it got an ID = %q, want none", fault)
 	}
-	if b.must(nil, os.WriteFile(marker, old, 0o600)); b.targetFault() == "" {
+	b.must(nil, os.WriteFile(marker, old, 0o600))
+	if b.targetFault() == "" {
 		t.Error("a directory with an old marker is still accepted as the target")
 	}
 }

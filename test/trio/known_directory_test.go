@@ -40,7 +40,8 @@ func TestNewNodeDoesNotTakeABareMountPointForTheShare(t *testing.T) {
 		})
 	}
 	for _, n := range c.Nodes[:2] {
-		if configure(n); refuses(n) {
+		configure(n)
+		if refuses(n) {
 			t.Fatalf("%s refuses the mounted share", n.Name)
 		}
 	}

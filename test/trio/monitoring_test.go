@@ -127,7 +127,9 @@ func notificationsOutliveTheirLeader(t *testing.T, c *Cluster) {
 	}
 	leads := c.Status(c.Nodes[0]).Quorum.Leader
 	at := slices.IndexFunc(c.Nodes[:], func(n *Node) bool { return n.Name == leads })
-	leader, follower, third := c.Nodes[at], c.Nodes[(at+1)%3], c.Nodes[(at+2)%3]
+	leader := c.Nodes[at]
+	follower := c.Nodes[(at+1)%3]
+	third := c.Nodes[(at+2)%3]
 	mu.Lock()
 	lost = follower.Name
 	mu.Unlock()

@@ -174,7 +174,8 @@ func (c tenants) markupInEveryField(admin visitor, forms []form) {
 			}
 		}
 	}
-	if c.t.Logf("markup in %d fields, of which %d are shown again", len(tried), echoed); echoed < len(tried)/2 {
+	c.t.Logf("markup in %d fields, of which %d are shown again", len(tried), echoed)
+	if echoed < len(tried)/2 {
 		c.t.Errorf("only %d of %d fields are shown again, so the test reaches too little", echoed, len(tried))
 	}
 }

@@ -225,7 +225,10 @@ func (c tenants) foreignVMsLookAbsent(u user) {
 func (c tenants) foreignDisksAreOutOfReach(u user) {
 	disk, own := c.disk(foreignVM), &apipb.VmHardware{Tags: []string{ownTag}}
 	create := func(r *apipb.VmCreateRequest) *apipb.VmCreateRequest {
-		r.Name, r.MemoryMib, r.Cpus, r.DiskSize = "thief", 64, 1, 1<<20
+		r.Name = "thief"
+		r.MemoryMib = 64
+		r.Cpus = 1
+		r.DiskSize = 1 << 20
 		return r
 	}
 	addDisk := func(path string) *apipb.VmChangeRequest {
@@ -267,7 +270,8 @@ func (c tenants) namesakeGetsNoRestorePoints(u user) {
 	c.must(u.Cluster.VmCreate(ctx, connect.NewRequest(namesake)))
 	c.must(u.Cluster.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: deletedVM})))
 	res, err := u.Cluster.BackupList(ctx, connect.NewRequest(&apipb.BackupListRequest{}))
-	if c.must(nil, err); strings.Contains(res.Msg.String(), deletedVM) {
+	c.must(nil, err)
+	if strings.Contains(res.Msg.String(), deletedVM) {
 		c.t.Errorf("restore points of the user = %v, want none of %s", res.Msg, deletedVM)
 	}
 	restore := &apipb.BackupRestoreRequest{Point: &apipb.BackupChoice{Machine: deletedVM}, NewName: "thief"}

@@ -61,7 +61,10 @@ func TestSessionsWithoutQuorum(t *testing.T) {
 		connect.NewRequest(&apipb.SignInPolicySetRequest{SecondFactor: "admin"})); err != nil {
 		t.Fatal(err)
 	}
-	ended, stolen, anna, ben := newBrowser(t), newBrowser(t), newBrowser(t), newBrowser(t)
+	ended := newBrowser(t)
+	stolen := newBrowser(t)
+	anna := newBrowser(t)
+	ben := newBrowser(t)
 	ended.signIn(n, "anna", userPassword, recovery[0])
 	stolen.Jar.SetCookies(consoleOf(n), ended.Jar.Cookies(consoleOf(n)))
 	c.Nodes[1].Stop()

@@ -165,7 +165,8 @@ var submissions int
 // with returns the values of the form with some replaced. A wizard runs only once for each value of "form", so that is new.
 func (f form) with(changes ...url.Values) url.Values {
 	values := maps.Clone(f.values)
-	if submissions++; values.Has("form") {
+	submissions++
+	if values.Has("form") {
 		values.Set("form", fmt.Sprint("submission", submissions))
 	}
 	for _, change := range changes {

@@ -108,7 +108,8 @@ func namesakeStays(t trashTest) {
 	settings, err := os.ReadFile(t.path(".trash/" + res.Msg.Trash + "/content/db.yaml"))
 	t.must(err, os.WriteFile(t.path("db/db.yaml"), settings, 0o600))
 	res, err = t.restore(&apipb.TrashRestoreRequest{Entry: res.Msg.Trash, NewName: "db2"})
-	if t.must(res, err); !res.Msg.NewIdentity || len(res.Msg.Warnings) > 0 {
+	t.must(res, err)
+	if !res.Msg.NewIdentity || len(res.Msg.Warnings) > 0 {
 		t.Errorf("restored beside a VM with its UUID: %v, want a new identity and no warning", res.Msg)
 	}
 	t.holds("db2/disk0.raw", "second")
@@ -153,7 +154,8 @@ func onlyRootEmpties(t trashTest) {
 		return slices.ContainsFunc(eventsAfter(t.T, t.c.Nodes[2], 0), func(e *apipb.Event) bool { return e.Kind == "trash-expired" })
 	})
 	t.must(t.root.TrashSet(t.Context(), keep(0)))
-	if t.create("three", "3"); t.delete("three") != "" || len(t.entries()) > 0 {
+	t.create("three", "3")
+	if t.delete("three") != "" || len(t.entries()) > 0 {
 		t.Errorf("entries with the trash turned off = %v, want none and no entry ID", t.entries())
 	}
 }

@@ -74,7 +74,9 @@ func (s Switch) do(ctx context.Context, action string) (status int, err error) {
 	defer cancel()
 	cmd := agent(ctx, s.Agent)
 	var out, errs bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = &in, &out, &errs
+	cmd.Stdin = &in
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	err = cmd.Run()
 	var exit *exec.ExitError
 	switch {

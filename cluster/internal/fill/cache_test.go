@@ -90,7 +90,8 @@ func TestAdjacentReadsFetchABlockOnceAndTheCacheIsBounded(t *testing.T) {
 	}
 	read(1<<20, 16<<20)
 	fetches.Store(0)
-	if read(0, 512); fetches.Load() != 1 {
+	read(0, 512)
+	if fetches.Load() != 1 {
 		t.Error("the first block is still cached after 16 MiB of others")
 	}
 }

@@ -111,7 +111,8 @@ func (c *copier) run(ctx context.Context) (err error) {
 		for _, e := range extents[i] {
 			for offset := e.Offset; offset < min(e.End(), d.size); offset += chunkSize {
 				length := min(chunkSize, e.End()-offset, d.size-offset)
-				if done += length; d.start+offset+length <= c.position.Load() {
+				done += length
+				if d.start+offset+length <= c.position.Load() {
 					continue
 				}
 				if err := c.copyChunk(ctx, d, offset, length); err != nil {
@@ -186,7 +187,8 @@ func (c *copier) syncAndCommit(p *pb.FillProgress) error {
 		}
 	}
 	err := c.commit(p)
-	if c.committed = time.Now(); err == nil {
+	c.committed = time.Now()
+	if err == nil {
 		c.progress = p
 	}
 	return err

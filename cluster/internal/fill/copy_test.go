@@ -111,7 +111,8 @@ func TestGuestReadsWhatIsCopiedFromTheVolumeAndNeverGetsZerosForDamage(t *testin
 	r := newRig(t)
 	r.fails = func(disk int, _ int64) error { return map[int]error{1: store.ErrDamaged}[disk] }
 	c := r.copier()
-	if c.commitFault(c.run(t.Context())); !r.progress.GetDamaged() {
+	c.commitFault(c.run(t.Context()))
+	if !r.progress.GetDamaged() {
 		t.Fatalf("progress = %v, want damage", r.progress)
 	}
 	r.fails = func(int, int64) error { return store.ErrDamaged }

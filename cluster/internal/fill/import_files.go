@@ -160,7 +160,8 @@ func (f *importFiles) use(ctx context.Context, name string, maxAge time.Duration
 		return context.Cause(ctx)
 	case client := <-d.idle:
 		err := do(client, d.size)
-		if d.idle <- client; err != nil {
+		d.idle <- client
+		if err != nil {
 			return catalog.FileUnreadable.Err(d.name, err)
 		}
 	}
@@ -181,7 +182,8 @@ func (f *importFiles) read(ctx context.Context, name string, offset, length int6
 func (f *importFiles) extents(ctx context.Context, name string, offset, length int64) (list []protection.Extent, _ error) {
 	end := offset + length
 	add := func(at, n int64, flags uint32) {
-		if from := max(offset, at/chunkSize*chunkSize); flags&nbd.Zero == 0 {
+		from := max(offset, at/chunkSize*chunkSize)
+		if flags&nbd.Zero == 0 {
 			list = protection.AppendExtent(list, protection.Extent{Offset: from, Length: min(end, (at+n+chunkSize-1)/chunkSize*chunkSize) - from})
 		}
 	}

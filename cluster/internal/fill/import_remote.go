@@ -138,7 +138,8 @@ func (i *Imports) Read(ctx context.Context, db *replica.Database, node uint64, q
 	}
 	served := i.acquire(q.Machine, from)
 	defer i.release(served)
-	if res = new(apipb.ImportReadResponse); !q.Map {
+	res = new(apipb.ImportReadResponse)
+	if !q.Map {
 		if res.Content, err = served.read(ctx, q.Disk, q.Offset, q.Length); err == nil && isZero(res.Content) {
 			res.Content, res.Zeros = nil, true
 		}

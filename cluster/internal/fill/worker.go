@@ -95,7 +95,9 @@ func (w Worker) Run(ctx context.Context, name string) error {
 // cancelWhenOver also removes the key once this node has no more use for it.
 func (w Worker) cancelWhenOver(ctx context.Context, cancel func(), began *pb.Group, nodeEpoch uint64, dir string) {
 	for {
-		changed, needed, current := w.DB.Next(), false, false
+		changed := w.DB.Next()
+		needed := false
+		current := false
 		w.DB.View(func(s *pb.State) {
 			g := s.Groups[began.Name]
 			needed = g.GetOwner() == w.Node && proto.Equal(g.GetCheckpoints().GetFill(), began.Checkpoints.Fill)

@@ -54,7 +54,8 @@ func (s *Service) Methods() (methods Methods) {
 	m.DB.View(func(state *pb.State) {
 		methods.Cluster = state.GetCluster().GetName()
 		for name, d := range state.UserDirectories {
-			if methods.LDAP = methods.LDAP || d.Ldap != nil; d.Oidc != nil {
+			methods.LDAP = methods.LDAP || d.Ldap != nil
+			if d.Oidc != nil {
 				methods.Providers = append(methods.Providers, name)
 			}
 		}

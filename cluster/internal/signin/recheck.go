@@ -38,7 +38,8 @@ func (s *Service) recheckDirectories(m *member.Member) {
 	outages := map[string]*outage{}
 	for receive(m.Ctx, time.After(s.RecheckEvery)) {
 		previous := outages
-		if outages = map[string]*outage{}; m.LeaderNode() != m.ID.NodeID {
+		outages = map[string]*outage{}
+		if m.LeaderNode() != m.ID.NodeID {
 			continue
 		}
 		var all sync.WaitGroup

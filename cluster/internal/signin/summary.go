@@ -62,7 +62,9 @@ func (s *summary) take(node string) message.Text {
 		what = catalog.SignIns.With(s.count)
 	}
 	text := catalog.SignInsFailed.With(what, node, message.Join(s.users, ", "), message.Join(s.sources, ", "))
-	s.count, s.users, s.sources = 0, nil, nil
+	s.count = 0
+	s.users = nil
+	s.sources = nil
 	return text
 }
 

@@ -79,7 +79,9 @@ type trial struct {
 
 // load reads what the attempt needs from the replica.
 func (t *trial) load() {
-	t.account, t.directories, t.place = nil, nil, ""
+	t.account = nil
+	t.directories = nil
+	t.place = ""
 	t.m.DB.View(func(s *pb.State) {
 		if t.Stamp != nil {
 			t.account = proto.CloneOf(s.Accounts[t.User])

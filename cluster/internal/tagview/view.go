@@ -123,7 +123,13 @@ func (v *View) Shows(msg proto.Message) bool {
 func (v *View) Filter(msg proto.Message) {
 	switch m := msg.(type) {
 	case *apipb.StatusResponse:
-		m.Portals, m.Disks, m.Networks, m.SanPaths, m.Peers, m.Shortages, m.Update = nil, nil, nil, nil, nil, nil, nil
+		m.Portals = nil
+		m.Disks = nil
+		m.Networks = nil
+		m.SanPaths = nil
+		m.Peers = nil
+		m.Shortages = nil
+		m.Update = nil
 		v.filterFields(m.ProtoReflect())
 		m.Problems = answer.Problems(m) // one problem may summarize many VMs
 	case *apipb.ReplicaListResponse:

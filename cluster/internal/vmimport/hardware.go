@@ -79,7 +79,8 @@ func override(m *appliance.Machine, r *apipb.VmImportRequest) (err error) {
 func overrideSettings(m *member.Member, s *vm.Settings, files *importer, r *apipb.VmImportRequest) (err error) {
 	h := r.Hardware
 	var checked vm.Hardware
-	if m.DB.View(func(st *pb.State) { checked, err = provisioner.HardwareOf(h, st) }); err != nil {
+	m.DB.View(func(st *pb.State) { checked, err = provisioner.HardwareOf(h, st) })
+	if err != nil {
 		return err
 	}
 	if h.GetSecureBoot() && s.Firmware != vm.UEFI {
@@ -88,7 +89,10 @@ func overrideSettings(m *member.Member, s *vm.Settings, files *importer, r *apip
 	if len(s.Disks) == 0 {
 		return rpcerr.Invalid(catalog.NothingToBoot.Err(files.from.name))
 	}
-	s.CPUModel, s.Tags, s.MaxMemoryMiB, s.MaxCPUs = provisioner.CPUModelFor(r.CpuModel), checked.Tags, checked.MaxMemoryMiB, checked.MaxCPUs
+	s.CPUModel = provisioner.CPUModelFor(r.CpuModel)
+	s.Tags = checked.Tags
+	s.MaxMemoryMiB = checked.MaxMemoryMiB
+	s.MaxCPUs = checked.MaxCPUs
 	if err := checked.AddOtherSettings(s); err != nil {
 		return rpcerr.Invalid(err)
 	}
@@ -172,7 +176,8 @@ func chooseFirmware(ctx context.Context, m *appliance.Machine, images []vm.Image
 		return nil
 	}
 	head, err := images[0].Head(ctx)
-	if m.UEFI = image.NeedsUEFI(head); head == nil {
+	m.UEFI = image.NeedsUEFI(head)
+	if head == nil {
 		m.Left = append(m.Left, "the firmware, which neither the description nor the packed disk tells: the VM has a BIOS, unless you add "+
 			"--firmware uefi")
 	}

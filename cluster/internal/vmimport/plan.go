@@ -80,8 +80,15 @@ func planImport(ctx context.Context, m *member.Member, files *importer, r *apipb
 
 // describeImport writes the hardware of an imported VM to res, with what the caller has yet to decide.
 func describeImport(res *apipb.VmImportResponse, was appliance.Machine, s vm.Settings, r *apipb.VmImportRequest) {
-	res.Name, res.Source, res.MemoryMib, res.Cpus, res.Sockets = s.Name, was.Source, s.MemoryMiB, int32(s.CPUs), int32(max(1, s.Sockets))
-	res.Os, res.Firmware, res.SecureBoot, res.Tpm = s.OS, cmp.Or(s.Firmware, vm.BIOS), s.SecureBoot, s.TPM
+	res.Name = s.Name
+	res.Source = was.Source
+	res.MemoryMib = s.MemoryMiB
+	res.Cpus = int32(s.CPUs)
+	res.Sockets = int32(max(1, s.Sockets))
+	res.Os = s.OS
+	res.Firmware = cmp.Or(s.Firmware, vm.BIOS)
+	res.SecureBoot = s.SecureBoot
+	res.Tpm = s.TPM
 	res.Clock, res.Boot = cmp.Or(s.Clock, vm.Clocks[0]), cmp.Or(s.Boot, vm.BootOrders[0])
 	if s.UUID == was.UUID {
 		res.Uuid = s.UUID

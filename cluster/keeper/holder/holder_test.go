@@ -24,7 +24,10 @@ func must(t *testing.T, err error) {
 // started runs a holder with a clock that the test controls, and a channel that counts its kills.
 func started(t *testing.T) (dir string, now *atomic.Int64, kills chan struct{}, ended chan error) {
 	t.Helper()
-	dir, now, kills, ended = t.TempDir(), &atomic.Int64{}, make(chan struct{}, 8), make(chan error, 1)
+	dir = t.TempDir()
+	now = &atomic.Int64{}
+	kills = make(chan struct{}, 8)
+	ended = make(chan error, 1)
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		ended <- Run(ctx, Options{

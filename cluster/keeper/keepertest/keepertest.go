@@ -46,7 +46,8 @@ func (k *LUN) Status(context.Context, *connect.Request[keeperpb.StatusRequest]) 
 func (k *LUN) AttachDisk(
 	_ context.Context, r *connect.Request[keeperpb.AttachDiskRequest],
 ) (*connect.Response[keeperpb.AttachDiskResponse], error) {
-	if k.Asked = r.Msg; k.Refuse != nil {
+	k.Asked = r.Msg
+	if k.Refuse != nil {
 		return nil, k.Refuse
 	}
 	k.Disk = &keeperpb.DiskStatus{Name: r.Msg.Name, Path: k.File}

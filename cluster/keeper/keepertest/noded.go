@@ -97,7 +97,11 @@ func (n *Noded) Run(ctx context.Context) {
 // end stops everything that needs the lease. The caller holds mu.
 func (n *Noded) end(state, reason string) (killed int) {
 	killed = n.Kill()
-	n.volumes, n.until, n.leader, n.state, n.reason = nil, time.Time{}, nil, state, reason
+	n.volumes = nil
+	n.until = time.Time{}
+	n.leader = nil
+	n.state = state
+	n.reason = reason
 	return killed
 }
 
@@ -140,7 +144,9 @@ func (n *Noded) handleResponse(conf *keeperpb.ConfigureRequest, addr string, sen
 	if until.After(n.until) {
 		n.until = until
 	}
-	n.state, n.reason, n.leader = active, "", []string{addr}
+	n.state = active
+	n.reason = ""
+	n.leader = []string{addr}
 }
 
 // Leased reports whether the node currently has a lease, without which its VMs cannot write.
@@ -167,7 +173,10 @@ func (n *Noded) Configure(
 		return nil, connect.NewError(connect.CodeFailedPrecondition,
 			fmt.Errorf("epoch %d cannot begin while volumes are attached in epoch %d: release them first", r.Msg.NodeEpoch, had))
 	case r.Msg.NodeEpoch > had || n.conf == nil:
-		n.state, n.reason, n.until, n.leader = waiting, "waiting for a lease", time.Time{}, nil
+		n.state = waiting
+		n.reason = "waiting for a lease"
+		n.until = time.Time{}
+		n.leader = nil
 	}
 	n.conf = r.Msg
 	return connect.NewResponse(&keeperpb.ConfigureResponse{}), nil

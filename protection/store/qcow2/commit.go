@@ -174,7 +174,8 @@ func (c *commit) allocate(length int64) (e Entry, err error) {
 			return 0, err
 		}
 	}
-	if e = Entry(at); length < Cluster {
+	e = Entry(at)
+	if length < Cluster {
 		if at == c.tail+room {
 			at = c.tail
 		}
@@ -256,7 +257,8 @@ func (c *commit) flush() error {
 		write(encodeTable(c.tables[n], copied), int64(c.base.l1[n]))
 	}
 	write(encodeTable(c.base.l1, copied), c.base.l1At)
-	if sync(); err != nil {
+	sync()
+	if err != nil {
 		return err
 	}
 	unused := discarder{file: c.file}

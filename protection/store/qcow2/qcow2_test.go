@@ -44,7 +44,8 @@ func (c content) image(t testing.TB, compressed bool) []byte {
 	for _, block := range slices.Sorted(maps.Keys(c)) {
 		var data []byte
 		if c[block] != 0 {
-			if data = blockOf(c[block]); compressed {
+			data = blockOf(c[block])
+			if compressed {
 				data = qcow2.Compress(nil, data)
 			}
 		}
@@ -67,8 +68,10 @@ func contentOf(image []byte) (content, error) {
 	for n := range m.Tables() {
 		table, err := m.Table(n)
 		for i, e := range table {
-			if block := n*qcow2.TableBlocks + int64(i); e.HasData() && err == nil {
-				if c[block] = 255; m.Read(b, e) == nil && bytes.Equal(b, blockOf(b[0])) {
+			block := n*qcow2.TableBlocks + int64(i)
+			if e.HasData() && err == nil {
+				c[block] = 255
+				if m.Read(b, e) == nil && bytes.Equal(b, blockOf(b[0])) {
 					c[block] = b[0]
 				}
 			}
@@ -215,7 +218,9 @@ func TestLargeImageHasRightRefcounts(t *testing.T) {
 func TestShrinkingKeepsTheBlocksThatAreNotCovered(t *testing.T) {
 	for seed := range uint64(8) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		all, want, covered := content{}, content{}, make([]bool, qcow2.TableBlocks)
+		all := content{}
+		want := content{}
+		covered := make([]bool, qcow2.TableBlocks)
 		for block := range int64(80) {
 			if all[block], covered[block] = byte(1+r.IntN(200)), block < 40 != (r.IntN(12) == 0); !covered[block] {
 				want[block] = all[block]
@@ -224,7 +229,8 @@ func TestShrinkingKeepsTheBlocksThatAreNotCovered(t *testing.T) {
 		cover := func(int64) ([]bool, error) { return covered, nil }
 		verify := func(what string, image []byte) {
 			got, err := contentOf(image)
-			if maps.DeleteFunc(got, func(block int64, _ byte) bool { return covered[block] }); err != nil || !maps.Equal(got, want) {
+			maps.DeleteFunc(got, func(block int64, _ byte) bool { return covered[block] })
+			if err != nil || !maps.Equal(got, want) {
 				t.Fatalf("seed %d: %s the image has %v, want %v: %v", seed, what, got, want, err)
 			}
 		}

@@ -20,7 +20,8 @@ func (u usage) of(cluster int64) uint8 {
 
 func (u *usage) add(cluster int64, compressed bool) {
 	*u = append(*u, make(usage, max(0, cluster+1-int64(len(*u))))...)
-	if (*u)[cluster]++; !compressed {
+	(*u)[cluster]++
+	if !compressed {
 		(*u)[cluster] = whole
 	}
 }

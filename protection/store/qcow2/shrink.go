@@ -80,7 +80,8 @@ func Punch(file File, size int64, cover Cover) error {
 		}
 		return nil
 	})
-	if unused.flush(); err != nil {
+	unused.flush()
+	if err != nil {
 		return err
 	}
 	for from, end := int64(0), ceil(size, Cluster); from < end; from++ {
@@ -152,7 +153,9 @@ func (m *compaction) reachableEnd() int64 {
 			lowest = max(lowest, at/Cluster+clusters)
 		}
 	}
-	end, spare, reserve := int64(len(m.usage)), int64(bytes.Count(m.usage, []byte{0})), int64(0)
+	end := int64(len(m.usage))
+	spare := int64(bytes.Count(m.usage, []byte{0}))
+	reserve := int64(0)
 	for ; end > lowest; end-- {
 		if use := m.usage[end-1]; use != 0 && use != whole {
 			spare, reserve = spare-1, 2
@@ -214,7 +217,8 @@ func (m *compaction) moveBlocks(n int64) error {
 func (m *compaction) moveTopTables() error {
 	l1At, countTableAt := m.relocate(Entry(m.base.l1At)), m.relocate(Entry(m.base.countTableAt))
 	for n, e := range m.countTable {
-		if m.countTable[n] = m.relocate(e); e != Absent {
+		m.countTable[n] = m.relocate(e)
+		if e != Absent {
 			m.recount[int64(n)] = true
 		}
 	}

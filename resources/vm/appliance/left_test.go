@@ -55,7 +55,8 @@ func addUnknown(t *testing.T, r *rand.Rand, text string, names []string) string 
 	if !strings.HasPrefix(text, "<") {
 		for _, name := range names {
 			prefix := []string{"", "", "scsi0.", "scsi0:0.", "ethernet0.", "svga.", "tools."}[r.IntN(7)]
-			if text += "\n" + prefix + name; prefix == "" && r.IntN(2) == 0 {
+			text += "\n" + prefix + name
+			if prefix == "" && r.IntN(2) == 0 {
 				text += ".present"
 			}
 			text += ` = "TRUE"`
@@ -106,7 +107,8 @@ func TestNothingIsDroppedUnreported(t *testing.T) {
 				t.Errorf("Parse(%s)\n= %v, and reports\n%s\nwant all of %q", changed, err, left, names)
 				break
 			}
-			if m.Left = nil; summary(m) != summary(before) {
+			m.Left = nil
+			if summary(m) != summary(before) {
 				t.Errorf("Parse(%s)\n= %s\nwant %s", changed, summary(m), summary(before))
 				break
 			}

@@ -71,7 +71,9 @@ func addDomainCPUs(m *draft, d *element) error {
 		bad = cmp.Or(bad, err)
 		return n
 	}
-	cpu, perSocket, sockets := d.child("cpu"), 0, 1
+	cpu := d.child("cpu")
+	perSocket := 0
+	sockets := 1
 	if t := cpu.child("topology"); t != nil {
 		threads := count("threads", t.attr("threads"), 1)
 		perSocket = count("cores", t.attr("cores"), 1) * threads * count("dies", t.attr("dies"), 1)

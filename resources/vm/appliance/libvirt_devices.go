@@ -18,7 +18,8 @@ func addDomainDevices(m *draft, d *element) error {
 	scsi := map[string]string{} // the models of the SCSI controllers, by index
 	had := map[string]bool{}
 	for _, e := range devices {
-		switch kind := e.attr("type"); e.name {
+		kind := e.attr("type")
+		switch e.name {
 		case "emulator":
 			continue
 		case "disk":
@@ -39,7 +40,8 @@ func addDomainDevices(m *draft, d *element) error {
 			}
 			m.leave("the NIC %s, a device of the host that was passed through", e.child("mac").attr("address"))
 		case "tpm":
-			if m.leaveTPM(); e.child("backend").attr("version") == "1.2" {
+			m.leaveTPM()
+			if e.child("backend").attr("version") == "1.2" {
 				m.leave("the version 1.2 of its TPM: the new one has 2.0")
 			}
 		case "hostdev":
@@ -69,7 +71,8 @@ func addDomainDevices(m *draft, d *element) error {
 
 // isStandardDevice reports whether every VM has such a device here, or whether the element only says that there is none.
 func isStandardDevice(e *element) bool {
-	switch kind := e.attr("type"); e.name {
+	kind := e.attr("type")
+	switch e.name {
 	case "serial", "console":
 		return kind == "pty" && e.child("target").attr("type") != "virtio"
 	case "input":

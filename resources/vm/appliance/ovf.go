@@ -89,7 +89,8 @@ func renameSections(e *element) {
 // findSystems returns the VMs below an element. VMware exports a vApp as a collection, and collections can be nested.
 func findSystems(parent *element, collections []*element) (out []ovfSystem) {
 	for _, e := range parent.all("VirtualSystem", "VirtualSystemCollection") {
-		if e.attr("id"); strings.EqualFold(e.name, "VirtualSystem") {
+		e.attr("id")
+		if strings.EqualFold(e.name, "VirtualSystem") {
 			out = append(out, ovfSystem{e, collections})
 		} else {
 			e.child("Name")
@@ -103,7 +104,8 @@ func findSystems(parent *element, collections []*element) (out []ovfSystem) {
 func (e *envelope) chooseConfiguration(all []*element) {
 	chosen := max(0, slices.IndexFunc(all, func(c *element) bool { return isTrue(c.attr("default")) }))
 	for i, c := range all {
-		if c.attr("default"); i == chosen {
+		c.attr("default")
+		if i == chosen {
 			e.configuration = c.attr("id")
 		} else {
 			e.others = append(e.others, c.attr("id"))
@@ -157,7 +159,8 @@ func (e *envelope) machine(s ovfSystem) (draft, error) {
 		return m, err
 	}
 	m.System = systemOf(os.attr("osType"), os.value("OSType"), box.attr("OSType"), os.value("Description"))
-	if byID := systemOfCIM(number(os.attr("id"))); m.System == "" || m.System == Other && os.attr("osType")+os.value("OSType") == "" {
+	byID := systemOfCIM(number(os.attr("id")))
+	if m.System == "" || m.System == Other && os.attr("osType")+os.value("OSType") == "" {
 		m.System = cmp.Or(byID, m.System)
 	}
 	m.assumeClock()
@@ -170,7 +173,8 @@ func (e *envelope) machine(s ovfSystem) (draft, error) {
 	if err := h.read(hardware, s.all("BootOrderSection")); err != nil {
 		return m, err
 	}
-	if h.addConfig(hardware); len(h.keys) > 0 || strings.HasPrefix(family, "vmx-") {
+	h.addConfig(hardware)
+	if len(h.keys) > 0 || strings.HasPrefix(family, "vmx-") {
 		m.Source = "VMware"
 	}
 	version, _, _ := strings.Cut(strings.ReplaceAll(strings.TrimPrefix(family, "vmx-"), ",", " "), " ")

@@ -33,7 +33,9 @@ func virtualBoxNetwork(adapter *element) (kind, name string) {
 func addVirtualBox(m *draft, machine *element) (err error) {
 	hardware, platform := machine.child("Hardware"), machine.child("Platform")
 	either := func(name string) *element { return cmp.Or(hardware.child(name), platform.child(name)) }
-	m.Source, m.FirmwareAssumed, m.ClockAssumed = "VirtualBox", false, false
+	m.Source = "VirtualBox"
+	m.FirmwareAssumed = false
+	m.ClockAssumed = false
 	m.Description, m.SavedState = cmp.Or(m.Description, machine.value("Description")), machine.attr("stateFile")
 	if arch := platform.attr("architecture"); arch != "" && !strings.EqualFold(arch, "x86") {
 		return errArchitecture(arch)
@@ -45,7 +47,8 @@ func addVirtualBox(m *draft, machine *element) (err error) {
 	m.MemoryMiB = cmp.Or(memory, m.MemoryMiB)
 	firmware, bios := hardware.child("Firmware"), hardware.child("BIOS")
 	kind := strings.ToUpper(firmware.attr("type"))
-	if m.UEFI = m.UEFI || strings.HasPrefix(kind, "EFI"); kind == "EFI32" {
+	m.UEFI = m.UEFI || strings.HasPrefix(kind, "EFI")
+	if kind == "EFI32" {
 		m.leave("its 32-bit UEFI: the VM gets the 64-bit one, which starts no 32-bit loader")
 	}
 	if m.UEFI && !m.SecureBoot {
@@ -85,7 +88,9 @@ func addOVirt(m *draft, system *element) {
 	switch kind := system.value("BiosType"); kind {
 	case "":
 	case "0", "1", "2", "3": // i440FX with a BIOS, then Q35 with a BIOS, with UEFI and with Secure Boot
-		m.UEFI, m.SecureBoot, m.FirmwareAssumed = kind >= "2", kind == "3", false
+		m.UEFI = kind >= "2"
+		m.SecureBoot = kind == "3"
+		m.FirmwareAssumed = false
 	default:
 		m.leave("the firmware with the number %.10q, which is not known: set it with --firmware", kind)
 	}

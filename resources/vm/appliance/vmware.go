@@ -85,7 +85,8 @@ func (v vmwareKeys) addPlatform(m *draft, version int64) {
 	if id := cmp.Or(v.get("uuid.bios"), v.get("uuid")); id != "" {
 		chosen := v.get("acpi.smbiosversion2.7")
 		modernTable := isTrue(chosen) || !isFalse(chosen) && (m.UEFI || version >= 12)
-		if m.setUUID(id, modernTable || m.System == Windows); m.UUID != "" {
+		m.setUUID(id, modernTable || m.System == Windows)
+		if m.UUID != "" {
 			m.leave("the BIOS serial number, which VMware makes of %q: the guest keeps only its UUID %s", id, m.UUID)
 		}
 	}

@@ -78,7 +78,9 @@ func parseVMX(text []byte, isUnicode bool) (draft, error) {
 	if err := checkGuestType(v.get("guestos")); err != nil {
 		return m, err
 	}
-	m.Name, m.Description, m.System = v.get("displayname"), v.get("annotation"), systemOf(v.get("guestos"))
+	m.Name = v.get("displayname")
+	m.Description = v.get("annotation")
+	m.System = systemOf(v.get("guestos"))
 	m.SavedState = v.get("checkpoint.vmstate")
 	if isFalse(v.get("cleanshutdown")) && m.SavedState == "" {
 		m.leave("what it had not yet written to its disks: the VM was running or had crashed when the VMX file was saved")
@@ -102,7 +104,8 @@ func parseVMX(text []byte, isUnicode bool) (draft, error) {
 
 // setCPUs sets the number of vCPUs, and the sockets if the number of vCPUs on each is known.
 func (m *draft) setCPUs(cpus, perSocket int) {
-	if m.CPUs = cpus; perSocket > 0 {
+	m.CPUs = cpus
+	if perSocket > 0 {
 		m.Sockets = (cpus + perSocket - 1) / perSocket
 	}
 }

@@ -30,7 +30,9 @@ type Change interface {
 // With returns the settings of a VM after a change. running are the settings of its process;
 // nil: it is off.
 func With(s vm.Settings, c Change, running *vm.Settings) (vm.Settings, error) {
-	s.Disks, s.Networks, s.Tags = slices.Clone(s.Disks), slices.Clone(s.Networks), slices.Clone(s.Tags)
+	s.Disks = slices.Clone(s.Disks)
+	s.Networks = slices.Clone(s.Networks)
+	s.Tags = slices.Clone(s.Tags)
 	err := c.apply(&s, running)
 	var text []byte
 	if err == nil {

@@ -231,13 +231,20 @@ func TestDifferencesListPendingChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	now := next
-	now.CPUModel, now.CPUFrom, now.GuestAgent, now.CDDrive, now.VHost = "x86-64-v2", "cluster", true, true, true
+	now.CPUModel = "x86-64-v2"
+	now.CPUFrom = "cluster"
+	now.GuestAgent = true
+	now.CDDrive = true
+	now.VHost = true
 	now.SCSIDrive, now.FixedAddressBits = 1, true
 	now.Disks = []vm.Disk{next.Disks[0], {Path: "old.raw", Format: "raw", Size: 1 << 20, Bus: vm.SCSI, Slot: 3}}
 	if got := Differences(now, now); len(got) != 0 {
 		t.Errorf("Differences of equal settings = %+v, want none", got)
 	}
-	next.MemoryMiB, next.StopTimeout, next.Description, next.Firmware = 4096, time.Minute, "new", vm.BIOS
+	next.MemoryMiB = 4096
+	next.StopTimeout = time.Minute
+	next.Description = "new"
+	next.Firmware = vm.BIOS
 	next.Networks = []vm.Network{{Name: "br1", MAC: next.Networks[0].MAC, VLAN: 7}}
 	want := []Difference{
 		{"memory_mib", "2048 MiB", "4096 MiB"},

@@ -99,7 +99,9 @@ func mergeFields(node, from, to *yaml.Node) {
 		case was != nil && have.Kind == value.Kind && value.Kind != yaml.ScalarNode:
 			merge(have, was, value)
 		default:
-			value.HeadComment, value.LineComment, value.FootComment = have.HeadComment, have.LineComment, have.FootComment
+			value.HeadComment = have.HeadComment
+			value.LineComment = have.LineComment
+			value.FootComment = have.FootComment
 			*have = *value
 		}
 	}
@@ -123,7 +125,8 @@ func mergeItems(node, from, to *yaml.Node) {
 				kept, next = append(kept, node.Content[i]), next+1
 			}
 		}
-		if node.Content = kept; next < len(to.Content) { // other items were changed too
+		node.Content = kept
+		if next < len(to.Content) { // other items were changed too
 			node.Content = to.Content
 		}
 		return

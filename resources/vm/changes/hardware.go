@@ -81,7 +81,8 @@ func (r *run) writeWithVariables(c Hardware) error {
 		if err != nil {
 			return catalog.WithCause.Err(ErrRefused, err)
 		}
-		if steps = append(steps, update.Write); r.next.SecureBoot || !r.was.SecureBoot {
+		steps = append(steps, update.Write)
+		if r.next.SecureBoot || !r.was.SecureBoot {
 			steps[0], steps[1] = steps[1], steps[0]
 		}
 	}

@@ -47,7 +47,8 @@ func (c RestoreDisk) To(folder string) (path string, err error) {
 	old, replaces := Counterpart(was, c.Disk)
 	replaces = replaces && c.Replace
 	owned := replaces && (filepath.IsLocal(old.Path) || vm.IsAnnexed(folder, old.Path))
-	if path = old.Path; !owned || old.Format != "raw" {
+	path = old.Path
+	if !owned || old.Format != "raw" {
 		if path, err = newDiskPath(vm.Place{Settings: was, Folder: folder}, ""); err != nil {
 			return "", err
 		}
@@ -85,10 +86,13 @@ func (c RestoreDisk) To(folder string) (path string, err error) {
 
 // settings gives the VM a new generation ID too, because a part of its state goes back in time.
 func (c RestoreDisk) settings(was vm.Settings, old vm.Disk, replaces bool, path string) (next vm.Settings, err error) {
-	if next = was; replaces {
+	next = was
+	if replaces {
 		next.Disks = slices.Clone(was.Disks)
 		d := &next.Disks[slices.Index(was.Disks, old)]
-		d.Path, d.Format, d.Size = path, "raw", c.Disk.Size
+		d.Path = path
+		d.Format = "raw"
+		d.Size = c.Disk.Size
 	} else {
 		add := AddDisk{Path: path, Format: "raw", Size: c.Disk.Size, Bus: c.Disk.Bus, serial: c.Disk.Serial}
 		if next, err = With(was, add, nil); err != nil {

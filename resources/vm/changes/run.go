@@ -171,7 +171,8 @@ func (r *run) applyLive(ctx context.Context, c Change) (why string, err error) {
 	case Set:
 		return k.grow(ctx, r.m), nil
 	case SetDisk:
-		if d, _ := diskNamed(&r.next, k.Disk); k.setsLimits() {
+		d, _ := diskNamed(&r.next, k.Disk)
+		if k.setsLimits() {
 			return r.m.LimitDisk(ctx, *d)
 		}
 	case AddDisk:

@@ -119,7 +119,8 @@ func SetSecureBoot(file, template []byte, on bool) ([]byte, error) {
 		}
 	}
 	v := variable{variableID: enabled, data: []byte{0}}
-	if le.PutUint32(v.header[attributesAt:], nonVolatileBootService); on {
+	le.PutUint32(v.header[attributesAt:], nonVolatileBootService)
+	if on {
 		v.data[0] = 1
 	}
 	own.set(v)

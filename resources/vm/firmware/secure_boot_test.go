@@ -112,7 +112,8 @@ func TestCertificatesAreAddedAndNoneIsRemoved(t *testing.T) {
 	for _, want := range []int{3, 0} {
 		next, added, err := AddCertificates(file, template)
 		c, _ := CertificatesIn(next)
-		if file = next; err != nil || added != want || len(c.Missing) != 0 || len(c.DB) != 4 || !slices.Contains(c.DB, "own") {
+		file = next
+		if err != nil || added != want || len(c.Missing) != 0 || len(c.DB) != 4 || !slices.Contains(c.DB, "own") {
 			t.Errorf("AddCertificates added %d, error %v, and left %+v; want %d added, none missing, and the VM's own", added, err, c, want)
 		}
 	}
@@ -134,7 +135,8 @@ func TestStoreHasTheValuesThatTheFirmwareWouldRead(t *testing.T) {
 		file, at := storeWith(t, versions...), testHeader+storeHeaderSize
 		var want []byte
 		for i, v := range versions {
-			if file[at+stateAt] = states[i]; states[i] == stateAdded || states[i] == stateReplacing && want == nil {
+			file[at+stateAt] = states[i]
+			if states[i] == stateAdded || states[i] == stateReplacing && want == nil {
 				want = v.data
 			}
 			at = align(at + variableHeaderSize + len(v.name) + len(v.data))

@@ -104,7 +104,9 @@ func parseStore(file []byte) (*store, error) {
 		if end > s.end {
 			return nil, fmt.Errorf("the UEFI variable at offset %d does not fit its store", at)
 		}
-		v.variableID, v.data, at = variableID{[16]byte(v.header[vendorAt:]), string(file[nameAt:dataAt])}, file[dataAt:end:end], align(end)
+		v.variableID = variableID{[16]byte(v.header[vendorAt:]), string(file[nameAt:dataAt])}
+		v.data = file[dataAt:end:end]
+		at = align(end)
 		switch i, seen := index[v.variableID]; {
 		case seen && state == stateAdded:
 			s.variables[i] = v

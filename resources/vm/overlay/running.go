@@ -29,7 +29,9 @@ func (d Disks) MergeRunning(ctx context.Context, m *vm.Machine, layers []uint64,
 	if err != nil {
 		return err
 	}
-	upper, lower, top := layers[len(layers)-1], layers[len(layers)-2], false
+	upper := layers[len(layers)-1]
+	lower := layers[len(layers)-2]
+	top := false
 	for i, disk := range d.All {
 		chain := chains[disk.Path]
 		if len(chain) == 0 {
@@ -86,9 +88,12 @@ func await(
 			if j.Error != "" || j.Status == qmp.JobConcluded && want != qmp.JobConcluded {
 				return nil, fmt.Errorf("QEMU aborted the merge: %s", j.Error)
 			}
-			done, total, all = done+j.Progress, total+j.Total, all && j.Status == want
+			done = done + j.Progress
+			total = total + j.Total
+			all = all && j.Status == want
 		}
-		if progress(done, total); all {
+		progress(done, total)
+		if all {
 			return jobs, nil
 		}
 		select {

@@ -30,7 +30,8 @@ func (p *Packed) open(progress func(done, total int64)) (io.Reader, error) {
 	for _, c := range p.Chunks {
 		chunks, counted.total = append(chunks, io.NewSectionReader(c, 0, c.Size())), counted.total+c.Size()
 	}
-	if counted.Reader = io.MultiReader(chunks...); p.Gzip {
+	counted.Reader = io.MultiReader(chunks...)
+	if p.Gzip {
 		return gzip.NewReader(counted)
 	}
 	return counted, nil
@@ -45,7 +46,8 @@ type countingReader struct {
 // Read implements io.Reader.
 func (c *countingReader) Read(b []byte) (int, error) {
 	n, err := c.Reader.Read(b)
-	if c.done += int64(n); c.progress != nil {
+	c.done += int64(n)
+	if c.progress != nil {
 		c.progress(c.done, c.total)
 	}
 	return n, err

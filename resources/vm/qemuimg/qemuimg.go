@@ -73,7 +73,11 @@ func (c Command) Run(ctx context.Context) error {
 	}
 	defer none.Close()
 	cmd := exec.CommandContext(ctx, program, c.Args...)
-	cmd.Dir, cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = "/", []string{"LC_ALL=C"}, none, c.Said, &complaint
+	cmd.Dir = "/"
+	cmd.Env = []string{"LC_ALL=C"}
+	cmd.Stdin = none
+	cmd.Stdout = c.Said
+	cmd.Stderr = &complaint
 	if c.listener != nil { // socket activation (sd_listen_fds(3)); the process is the first in its PID namespace
 		cmd.ExtraFiles, cmd.Env = []*os.File{c.listener}, append(cmd.Env, "LISTEN_FDS=1", "LISTEN_PID=1")
 		// qemu-nbd has a thread for each read in progress. An arena for each would take 64 MiB of maxMemory (mallopt(3)).

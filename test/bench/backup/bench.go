@@ -78,7 +78,8 @@ func (b *bench) start(ctx context.Context) (err error) {
 	if err := errors.Join(files.Build(ctx, "bin/writer", "build", "quorate/test/bench/backup/writer"), b.fill()); err != nil {
 		return err
 	}
-	b.settings.Kernel, b.settings.Initrd, b.settings.Append = kernel.Image, b.path("initrd"), "console=ttyS0 quiet"
+	b.settings.Kernel, b.settings.Initrd = kernel.Image, b.path("initrd")
+	b.settings.Append = "console=ttyS0 quiet"
 	script := fmt.Sprintf("until [ -b /dev/vda ]; do sleep 0.1; done; /bin/writer random /dev/vda %d %d", b.dataMiB, b.rate)
 	if err := kernel.Write(b.settings.Initrd,
 		minivm.Initrd{Modules: []string{"virtio_pci", "virtio_blk"}, Files: files.All, Script: script}); err != nil {
@@ -185,7 +186,10 @@ func (b *bench) busy() (sum time.Duration) {
 
 // measure adds a row for a job that writes to a directory.
 func (b *bench) measure(what, folder string, job func() error) error {
-	first, before, wasBusy, began := len(b.writes()), space(folder), b.busy(), time.Now()
+	first := len(b.writes())
+	before := space(folder)
+	wasBusy := b.busy()
+	began := time.Now()
 	if err := job(); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}

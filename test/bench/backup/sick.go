@@ -55,7 +55,9 @@ func (n *sickNode) Write(ctx context.Context, f fs.FileHandle, data []byte, offs
 // sickTarget runs full backups to a target that is slow, then hangs, and then is full. Other users of
 // the host can delay the guest's writes for some seconds, so one round says little.
 func (b *bench) sickTarget(ctx context.Context) (err error) {
-	behind, folder, state := b.path("behind"), b.path("sick"), new(atomic.Int32)
+	behind := b.path("behind")
+	folder := b.path("sick")
+	state := new(atomic.Int32)
 	if err := errors.Join(os.Mkdir(behind, 0o700), os.Mkdir(folder, 0o700), store.New(store.Options{Dir: behind}).Init(ctx)); err != nil {
 		return err
 	}
@@ -107,7 +109,8 @@ func (b *bench) printRounds() {
 				all = append(all, b.slowdown(r))
 			}
 		}
-		if slices.Sort(all); len(all) > 0 {
+		slices.Sort(all)
+		if len(all) > 0 {
 			fmt.Printf("%s: the median ratio of %d rounds is %.2f, the lowest %.2f and the highest %.2f\n",
 				what, len(all), all[len(all)/2], all[0], all[len(all)-1])
 		}

@@ -81,7 +81,10 @@ func agents(trust bool, how migration.Carriage) func(context.Context, *bench) (f
 		<-arrived
 		b.arrived(target)
 		there, err := used(strconv.Itoa(target.PID()))
-		f.total, f.pause, f.bytes, f.cpu = r.Total, r.Pause, r.Bytes, f.cpu-base+there
+		f.total = r.Total
+		f.pause = r.Pause
+		f.bytes = r.Bytes
+		f.cpu = f.cpu - base + there
 		return f, errors.Join(spent, err)
 	}
 }

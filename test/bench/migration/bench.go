@@ -188,7 +188,8 @@ func (b *bench) measured(ctx context.Context, m move) (figures, error) {
 func (b *bench) unanswered(ctx context.Context, since time.Time) (longest time.Duration) {
 	for start := time.Now(); b.client != nil && time.Since(start) < 5*time.Second && ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
 		lost, last := b.client.lost()
-		if longest = max(longest, lost); last.After(since) {
+		longest = max(longest, lost)
+		if last.After(since) {
 			return longest
 		}
 	}

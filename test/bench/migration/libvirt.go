@@ -102,7 +102,9 @@ func startLibvirt(ctx context.Context, b *bench, memory int64, image string) (*l
 			return nil, errors.Join(err, v.close())
 		}
 	}
-	disk, xml, kind := filepath.Join(b.dir, "libvirt.raw"), filepath.Join(b.dir, "libvirt.xml"), "kvm"
+	disk := filepath.Join(b.dir, "libvirt.raw")
+	xml := filepath.Join(b.dir, "libvirt.xml")
+	kind := "kvm"
 	if b.accel != "KVM" {
 		kind = "qemu"
 	}

@@ -54,7 +54,9 @@ func mounted(name string, grows bool, dirs ...string) way {
 		}
 		running.Wait()
 		for _, s := range samples {
-			sum.rate, sum.bytes, sum.err = sum.rate+s.rate, sum.bytes+s.bytes, errors.Join(sum.err, s.err)
+			sum.rate = sum.rate + s.rate
+			sum.bytes = sum.bytes + s.bytes
+			sum.err = errors.Join(sum.err, s.err)
 		}
 		return sum
 	}}

@@ -16,7 +16,8 @@ import (
 func fuseMounts(pid int) (connections []string) {
 	mounts, _ := mounttable.ReadProcess(pid) // the process may have exited
 	for _, m := range mounts {
-		if _, minor, _ := strings.Cut(m.Device, ":"); strings.HasPrefix(m.Type, "fuse") && m.Type != "fusectl" {
+		_, minor, _ := strings.Cut(m.Device, ":")
+		if strings.HasPrefix(m.Type, "fuse") && m.Type != "fusectl" {
 			connections = append(connections, minor)
 		}
 	}

@@ -199,7 +199,8 @@ func DurationField(f Field, ms int64) Field {
 
 // RateField turns a field into a limit with a default in bytes per second.
 func RateField(f Field, rate uint64) Field {
-	if f.Kind, f.Hint = "rate", i18n.Say("As in 100MiB/s or 1Gbit/s. Empty: no limit.").Text; rate > 0 {
+	f.Kind, f.Hint = "rate", i18n.Say("As in 100MiB/s or 1Gbit/s. Empty: no limit.").Text
+	if rate > 0 {
 		f.Value = RateValue(rate)
 	}
 	return f
@@ -216,7 +217,8 @@ func Choose(f Field, options ...Option) Field {
 
 // Tick turns a field into a box that is ticked by default if on is true.
 func Tick(f Field, on bool) Field {
-	if f.Kind = "tick"; on {
+	f.Kind = "tick"
+	if on {
 		f.Value = "yes"
 	}
 	return f

@@ -131,7 +131,9 @@ func (s *Server) begin(j *job, u User, do Work) (*job, error) {
 	if s.Jobs.all == nil {
 		s.Jobs.all = map[string]*job{}
 	}
-	j.user, j.Began, j.Done = u.Name, time.Now(), make(chan struct{})
+	j.user = u.Name
+	j.Began = time.Now()
+	j.Done = make(chan struct{})
 	s.Jobs.all[id] = j
 	ctx, cancel := context.WithTimeout(context.Background(), jobTime)
 	j.cancel = cancel

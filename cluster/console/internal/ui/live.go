@@ -157,7 +157,8 @@ func (s *Server) content(r *http.Request, u User, at *url.URL) (string, error) {
 	})
 	x := s.contents.all[key]
 	if x == nil {
-		if x = (&content{at: now.Add(-LiveInterval)}); s.contents.all == nil {
+		x = (&content{at: now.Add(-LiveInterval)})
+		if s.contents.all == nil {
 			s.contents.all = map[string]*content{}
 		}
 		s.contents.all[key] = x

@@ -22,7 +22,9 @@ func (t local) RoundTrip(r *http.Request) (*http.Response, error) {
 		defer a.begin(http.StatusOK)
 		defer in.Close()
 		q := r.Clone(ctx)
-		q.Proto, q.ProtoMajor, q.ProtoMinor = "HTTP/2.0", 2, 0
+		q.Proto = "HTTP/2.0"
+		q.ProtoMajor = 2
+		q.ProtoMinor = 0
 		if q.Body == nil {
 			q.Body = http.NoBody
 		}

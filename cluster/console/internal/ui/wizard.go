@@ -201,7 +201,8 @@ func (z Wizard) Step(a Request, v *WizardView, in Input, answered bool) (err err
 		v.refuse(a.Page, err)
 		return nil
 	}
-	if v.Plan = &plan; answered && in.Get("step") == "do" {
+	v.Plan = &plan
+	if answered && in.Get("step") == "do" {
 		v.Fault = firstRefusal(a.Page, v.Secrets, in)
 	}
 	return nil
@@ -216,7 +217,8 @@ func (v *WizardView) arrange(fields []Field, in Input, submitted bool) {
 			continue
 		}
 		before := f
-		if f.fill(in, submitted); f.Advanced {
+		f.fill(in, submitted)
+		if f.Advanced {
 			v.Advanced = append(v.Advanced, f)
 			v.Unfolded = v.Unfolded || f.Value != before.Value || !slices.Equal(f.Values, before.Values)
 		} else {

@@ -15,7 +15,9 @@ const securityGroup = 0x80000000
 // FindGroup returns the ID and the name of the group with a name, a SID or a DN.
 func (c *Conn) FindGroup(text string) (id, name string, err error) {
 	isGroup := "(|(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)(objectClass=posixGroup)(objectClass=groupOfMembers))"
-	base, scope, filter := c.groupBase(), ldap.ScopeWholeSubtree, equals("cn", text)
+	base := c.groupBase()
+	scope := ldap.ScopeWholeSubtree
+	filter := equals("cn", text)
 	if c.settings.ActiveDirectory {
 		isGroup, filter = "(objectClass=group)", "(|"+filter+equals("sAMAccountName", text)+")"
 		if sid := strings.ToUpper(text); strings.HasPrefix(sid, "S-1-") {
@@ -23,7 +25,9 @@ func (c *Conn) FindGroup(text string) (id, name string, err error) {
 		}
 	}
 	if dn, err := ldap.ParseDN(text); err == nil && len(dn.RDNs) > 1 {
-		base, scope, filter = text, ldap.ScopeBaseObject, ""
+		base = text
+		scope = ldap.ScopeBaseObject
+		filter = ""
 	}
 	entries, err := c.search(base, scope, "(&"+isGroup+filter+")", "cn", "objectSid", "groupType")
 	switch {
@@ -35,7 +39,8 @@ func (c *Conn) FindGroup(text string) (id, name string, err error) {
 		return "", "", fmt.Errorf("%d groups are named %q: give the DN, such as %q", len(entries), text, entries[0].DN)
 	}
 	e := entries[0]
-	if name = e.GetEqualFoldAttributeValue("cn"); !c.settings.ActiveDirectory {
+	name = e.GetEqualFoldAttributeValue("cn")
+	if !c.settings.ActiveDirectory {
 		return normalDN(e.DN), name, nil
 	}
 	if kind, err := strconv.ParseInt(e.GetEqualFoldAttributeValue("groupType"), 10, 64); err == nil && kind&securityGroup == 0 {

@@ -14,7 +14,8 @@ func TestFailuresExpireAndSurviveAFloodOfNames(t *testing.T) {
 	now, anna := time.Unix(1e9, 0), Limit{KeyOf("anna"), 2}
 	c.Reserve(now, anna)
 	c.Refund(anna)
-	if c.Add(now, anna.Key); !c.Reserve(now, anna) {
+	c.Add(now, anna.Key)
+	if !c.Reserve(now, anna) {
 		t.Fatal("the second failure was refused, although an attempt was refunded")
 	}
 	for key := range Key(2 * maxKeys) {
@@ -51,11 +52,13 @@ func TestGateBoundsWorkAndWaiting(t *testing.T) {
 				}
 			})
 		}
-		if synctest.Wait(); began.Load() != 2 || refused.Load() != 15 {
+		synctest.Wait()
+		if began.Load() != 2 || refused.Load() != 15 {
 			t.Errorf("%d callers work and %d were refused, want 2 and 15", began.Load(), refused.Load())
 		}
 		close(release)
-		if all.Wait(); began.Load() != 5 {
+		all.Wait()
+		if began.Load() != 5 {
 			t.Errorf("%d callers have worked, want 5", began.Load())
 		}
 	})

@@ -89,7 +89,10 @@ func (p PDU) Unsolicited(opcode byte) PDU {
 // loginResponse returns the response with a status other than success to a Login Request (RFC 7143 section 11.13).
 func (p PDU) loginResponse(class, detail byte, text string) PDU {
 	q := make(PDU, headerSize)
-	q[0], q[1], q[36], q[37] = OpLoginResponse, p[1]&0x0c, class, detail
+	q[0] = OpLoginResponse
+	q[1] = p[1] & 0x0c
+	q[36] = class
+	q[37] = detail
 	copy(q[8:20], p[8:]) // ISID, TSIH and task tag
 	return q.WithData([]byte(text))
 }

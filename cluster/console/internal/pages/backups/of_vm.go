@@ -118,7 +118,8 @@ func (v *View) readAllPoints(a ui.Request, machine string, targets []*apipb.Back
 // readPoints reads the restore points that the page of a VM lists.
 func (v *View) readPoints(a ui.Request, machine string, targets []*apipb.BackupTargetInfo) {
 	v.readAllPoints(a, machine, targets)
-	if v.All = len(v.Points); a.Query.Get("points") != "all" {
+	v.All = len(v.Points)
+	if a.Query.Get("points") != "all" {
 		v.Points = v.Points[:min(maxPoints, v.All)]
 	}
 	for _, p := range v.Points {

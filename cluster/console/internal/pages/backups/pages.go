@@ -259,7 +259,9 @@ func showBackedUpVMs(a ui.Request, p ui.Panel, newestFirst []*apipb.BackupPointI
 		Sign: "well", Title: a.T("Restore points: %d", len(newestFirst)),
 		Texts: []string{a.T("The list has the VMs that were deleted too. Choose a VM to see its restore points.")},
 	}
-	p.Title, p.Search, p.Columns = a.T("VMs"), a.T("Name"), a.Headings("VM", "Latest restore point", "Restore points", "Stored")
+	p.Title = a.T("VMs")
+	p.Search = a.T("Name")
+	p.Columns = a.Headings("VM", "Latest restore point", "Restore points", "Stored")
 	ui.ShowPaged(a, p, slices.Sorted(maps.Keys(byVM)), func(name string) []string { return []string{name} }, func(name string) ui.PanelRow {
 		points, stored := byVM[name], int64(0)
 		for _, point := range points {

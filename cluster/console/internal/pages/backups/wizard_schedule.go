@@ -56,7 +56,8 @@ func scheduleFields(a ui.Request, in ui.Input) ([]ui.Field, error) {
 	case err != nil:
 		return nil, err
 	case name.Value == "":
-		if name = (ui.Field{Name: "name", Label: "Name", Kind: "text", Must: true}); s == nil {
+		name = (ui.Field{Name: "name", Label: "Name", Kind: "text", Must: true})
+		if s == nil {
 			name.Value = "default"
 		}
 		s = &apipb.BackupScheduleInfo{Every: "1d", Keep: "7d,4w,12m"}

@@ -26,9 +26,12 @@ func events(a ui.Request) error {
 	for _, l := range levels {
 		v.Levels[l] = true
 	}
-	subjects, bad, wanted := map[string]bool{}, 0, strings.ToLower(strings.TrimSpace(v.Text))
+	subjects := map[string]bool{}
+	bad := 0
+	wanted := strings.ToLower(strings.TrimSpace(v.Text))
 	all, err := a.Latest(func(e *apipb.Event) bool {
-		if subjects[e.Subject] = true; e.Level == "error" {
+		subjects[e.Subject] = true
+		if e.Level == "error" {
 			bad++
 		}
 		return v.Levels[e.Level] && (v.Subject == "" || e.Subject == v.Subject) &&

@@ -68,7 +68,9 @@ func notificationFields(a ui.Request, name string, own ...ui.Field) []ui.Field {
 
 // notificationPlan completes the request and the command for a new target.
 func notificationPlan(a ui.Request, in ui.Input, r *apipb.NotifyAddRequest, flags ui.Command) ui.Plan {
-	r.Name, r.Severity, r.Kinds = in.Get("name"), in.Get("severity"), in.List("kinds")
+	r.Name = in.Get("name")
+	r.Severity = in.Get("severity")
+	r.Kinds = in.List("kinds")
 	return ui.Plan{
 		Title:   a.T("Add %s?", r.Name),
 		Command: ui.Clusterctl("notify add", r.Name).And(flags).With("--severity", r.Severity).WithList("--kind", r.Kinds, ""),

@@ -113,7 +113,9 @@ var testFences = ui.Wizard{
 				for _, r := range res.Results {
 					state := a.T("the power is off")
 					if r.Error != "" {
-						state, end.Text, end.Partial = r.Error, i18n.Say("Not all fence agents respond."), true
+						state = r.Error
+						end.Text = i18n.Say("Not all fence agents respond.")
+						end.Partial = true
 					} else if r.On {
 						state = a.T("the power is on")
 					}

@@ -109,7 +109,8 @@ func balancePanel(a ui.Request) ui.Panel {
 	}
 	for _, n := range info.Nodes {
 		cells := []ui.PanelCell{a.NameCell(n.Node), ui.TextCell(a.T("is unreachable")), {}, {}, ui.TextCell(strings.Join(n.Classes, ", "))}
-		if used := n.Load.GetUsed(); n.Known {
+		used := n.Load.GetUsed()
+		if n.Known {
 			cells[1] = ui.PanelCell{Text: ui.Percent(float64(n.Loaded) / 10), Gauge: new(min(100, n.Loaded/10))}
 			cells[2] = ui.TextCell(fmt.Sprintf("%.1f / %d", float64(used.GetCpuMilli())/1000, n.Cpus))
 			cells[3] = ui.TextCell(ui.UsageCell(used.GetMemoryMib()<<20, int64(n.MemoryMib)<<20).Text)

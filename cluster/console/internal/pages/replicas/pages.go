@@ -120,7 +120,8 @@ func replicaPage(a ui.Request) error {
 	facts.Buttons = append(facts.Buttons, a.Opener("replica-disable", a.T("End the replication"), "name", r.Machine))
 	a.OfferButtons(replicaButtons(a, r)...)
 	a.Explain(r.Machine, "replica")
-	if a.ShowPanels(facts); r.Role == "primary" {
+	a.ShowPanels(facts)
+	if r.Role == "primary" {
 		return nil
 	}
 	p := ui.Panel{

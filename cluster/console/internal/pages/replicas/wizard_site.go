@@ -73,7 +73,8 @@ func startingInOrder(order []string, kind, network string) ui.Work {
 			tell(i18n.Say("%s starts.", name))
 			var stream *connect.ServerStreamForClient[apipb.ReplicaUpdate]
 			var err error
-			if how := (&apipb.EarlyStart{NoWait: kind != "planned"}); kind == "planned" || kind == "forced" {
+			how := (&apipb.EarlyStart{NoWait: kind != "planned"})
+			if kind == "planned" || kind == "forced" {
 				r := &apipb.ReplicaFailoverRequest{Machine: name, Force: kind == "forced", Start: how}
 				stream, err = api.ReplicaFailover(ctx, connect.NewRequest(r))
 			} else {

@@ -103,7 +103,9 @@ func prepareGroupPolicy(a ui.Request, in ui.Input) (ui.Plan, error) {
 	if err != nil {
 		return ui.Plan{}, err
 	}
-	old, r, flags := g.Policy, &apipb.GroupSetRequest{Name: g.Name}, ui.Command{}
+	old := g.Policy
+	r := &apipb.GroupSetRequest{Name: g.Name}
+	flags := ui.Command{}
 	sameSet := func(x, y []string) bool {
 		return slices.Equal(slices.Sorted(slices.Values(x)), slices.Sorted(slices.Values(y)))
 	}

@@ -34,7 +34,9 @@ func Rows(a ui.Request) (out []Row) {
 				Name: "coordinate", On: v.Name, Was: ui.VolumeState(v), Says: strings.TrimSpace(a.T("Move the coordinator to %s", "")), Choices: to,
 			}
 			if len(to) == 1 {
-				move.To, move.Says, move.Choices = to[0], a.T("Move the coordinator to %s", to[0]), nil
+				move.To = to[0]
+				move.Says = a.T("Move the coordinator to %s", to[0])
+				move.Choices = nil
 			}
 			row.Acts = []ui.Button{move}
 		}

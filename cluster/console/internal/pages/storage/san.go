@@ -49,7 +49,8 @@ func sanPage(a ui.Request) error {
 			luns.Rows = append(luns.Rows, row)
 		}
 	}
-	if a.ShowPanels(luns); len(a.Status.SanPaths) == 0 {
+	a.ShowPanels(luns)
+	if len(a.Status.SanPaths) == 0 {
 		return nil
 	}
 	paths := ui.Panel{

@@ -36,7 +36,9 @@ func (s *speeds) add(now time.Time, all []*apipb.VolumeTraffic) map[string]*spee
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before, span := s.counts, now.Sub(s.at)
-	s.at, s.counts, s.byVolume = now, map[[2]string]*apipb.VolumeTraffic{}, map[string]*speed{}
+	s.at = now
+	s.counts = map[[2]string]*apipb.VolumeTraffic{}
+	s.byVolume = map[string]*speed{}
 	for _, t := range all {
 		key := [2]string{t.Volume, t.Node}
 		s.counts[key] = t

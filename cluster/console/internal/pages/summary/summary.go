@@ -59,7 +59,8 @@ func summary(a ui.Request) error {
 	for _, g := range a.Status.Groups {
 		moving = moving || g.MigratingTo != ""
 		if ui.IsMachine(g) && ui.IsOff(g) {
-			if v.OffAll++; len(v.Off) < maxOff {
+			v.OffAll++
+			if len(v.Off) < maxOff {
 				v.Off = append(v.Off, g)
 			}
 		}

@@ -133,7 +133,8 @@ var addUser = ui.Wizard{
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
 		request := &apipb.AccountAddRequest{Name: in.Get("name")}
 		grants, flags, err := chosenRoles(in)
-		if request.Grants = grants; err == nil {
+		request.Grants = grants
+		if err == nil {
 			request.Password, err = typedPassword(in)
 		}
 		if err != nil {

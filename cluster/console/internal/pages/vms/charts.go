@@ -114,13 +114,19 @@ const minThroughputScale = 1024
 func vmCharts(a ui.Request, g *apipb.GroupInfo, now *apipb.VmUsageInfo, day bool) []vmChart {
 	history, end := ui.StateOf[usageHistory](a.Server), uint32(time.Now().Unix()/60)
 	history.mu.Lock()
-	samples, span, step := history.all[g.Name].hour, uint32(ui.HourSamples), uint32(1)
+	samples := history.all[g.Name].hour
+	span := uint32(ui.HourSamples)
+	step := uint32(1)
 	if day {
-		samples, span, step = history.all[g.Name].day, ui.DaySamples*ui.DayStep, ui.DayStep
+		samples = history.all[g.Name].day
+		span = ui.DaySamples * ui.DayStep
+		step = ui.DayStep
 	}
 	samples = slices.Clone(samplesSince(samples, end-span))
 	history.mu.Unlock()
-	cpu, memory, rates := "–", "–", [metricCount]string{"", "", "–", "–", "–", "–"}
+	cpu := "–"
+	memory := "–"
+	rates := [metricCount]string{"", "", "–", "–", "–", "–"}
 	if now != nil {
 		samples = append(samples, usageSampleOf(time.Now(), now))
 		cpu = ui.Percent(float64(vmCPUPercent(g, now)))

@@ -21,7 +21,8 @@ func TestUsageHistoryHasGapsAndForgetsDeletedVMs(t *testing.T) {
 	if day := h.all["web"].day; len(day) != 1 || day[0].metrics[metricCPU] != 550 {
 		t.Errorf("samples of the day = %v, want one with the mean, 550", day)
 	}
-	if h.add(begin.Add(time.Hour), nil, nil); len(h.all) > 0 {
+	h.add(begin.Add(time.Hour), nil, nil)
+	if len(h.all) > 0 {
 		t.Errorf("history after the VM was deleted = %v, want none", h.all)
 	}
 }

@@ -41,7 +41,9 @@ func checkpointsOf(a ui.Request, g *apipb.GroupInfo) *checkpointsView {
 		// The button carries the checkpoint's ID, because a later checkpoint can reuse the name.
 		button := func(verb, says, loses string) ui.Button {
 			b := ui.GroupButton(g, "checkpoint-"+verb, says)
-			b.To, b.Loses, b.Same = strconv.FormatUint(c.Id, 10), loses, ui.Clusterctl("checkpoint "+verb, g.Name, c.Name)
+			b.To = strconv.FormatUint(c.Id, 10)
+			b.Loses = loses
+			b.Same = ui.Clusterctl("checkpoint "+verb, g.Name, c.Name)
 			return b
 		}
 		v.Rows = append(v.Rows, checkpointRow{

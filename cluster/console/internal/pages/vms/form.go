@@ -48,7 +48,8 @@ func (f vmForm) wizard() ui.Wizard {
 			if err != nil {
 				return nil, err
 			}
-			if a.Health.Title = m.Name + ": " + a.T(f.title); f.fields != nil {
+			a.Health.Title = m.Name + ": " + a.T(f.title)
+			if f.fields != nil {
 				fields, err = f.fields(a, in, m)
 			}
 			return append(fields, ui.Carried(in, "name")), err
@@ -223,11 +224,15 @@ func tagsSetting(f ui.Field, current []string, set func([]string)) vmSetting {
 	separators := ",\n"
 	f.Kind, f.Value = "text", strings.Join(current, ", ")
 	if strings.Contains(strings.Join(current, ""), ",") {
-		separators, f.Kind, f.Value, f.Hint = "\n", "lines", strings.Join(current, "\n"), i18n.Say("One on each line.").Text
+		separators = "\n"
+		f.Kind = "lines"
+		f.Value = strings.Join(current, "\n")
+		f.Hint = i18n.Say("One on each line.").Text
 	}
 	return vmSetting{f, func(value string) ([]string, error) {
 		tags := splitAt(value, separators)
-		if set(tags); len(tags) == 0 {
+		set(tags)
+		if len(tags) == 0 {
 			return []string{""}, nil
 		}
 		return tags, cluster.CheckTags(tags...)

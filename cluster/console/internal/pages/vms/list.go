@@ -148,7 +148,9 @@ func (v *machinesView) sort(a ui.Request, rows []*vmRow) {
 		case o.key == key && descending:
 			c.Order, compare = "descending", func(x, y *vmRow) int { return o.compare(y, x) }
 		case o.key == key:
-			c.Order, compare, next = "ascending", o.compare, "-"+o.key
+			c.Order = "ascending"
+			compare = o.compare
+			next = "-" + o.key
 		case strings.HasPrefix(o.class, "n "):
 			next = "-" + o.key
 		}

@@ -39,7 +39,8 @@ func loadVM(a ui.Request, name string) (*vmDetails, error) {
 	m := &vmDetails{VmShowResponse: &apipb.VmShowResponse{Group: g}, Unreadable: i18n.Fault("There is no quorum.")}
 	if g == nil || !a.Status.Stale {
 		res, err := ui.Message(a.API.VmShow(a.Ctx, connect.NewRequest(&apipb.VmShowRequest{Name: name})))
-		if m.Unreadable = err; err == nil {
+		m.Unreadable = err
+		if err == nil {
 			m.VmShowResponse = res
 			if m.Config, err = vm.Parse([]byte(res.Settings)); m.Config.MemoryMiB == 0 { // a form can mend other invalid values
 				m.Unreadable = err
@@ -48,7 +49,8 @@ func loadVM(a ui.Request, name string) (*vmDetails, error) {
 			return nil, err
 		}
 	}
-	if m.Name, m.Tags = name, m.Config.Tags; m.Group != nil {
+	m.Name, m.Tags = name, m.Config.Tags
+	if m.Group != nil {
 		m.Name, m.Tags = m.Group.Name, m.Group.Tags
 	}
 	return m, nil
@@ -264,7 +266,8 @@ func (v *machineView) readLog(a ui.Request) {
 	ctx, cancel := context.WithTimeout(a.Ctx, ui.PartTime)
 	defer cancel()
 	res, err := ui.Message(a.API.VmShow(ctx, connect.NewRequest(&apipb.VmShowRequest{Name: v.Name, Console: true, ConsoleBytes: maxLogBytes})))
-	if v.Log = terminalControls.ReplaceAllString(strings.ToValidUTF8(string(res.GetConsole()), "\uFFFD"), ""); err != nil {
+	v.Log = terminalControls.ReplaceAllString(strings.ToValidUTF8(string(res.GetConsole()), "\uFFFD"), "")
+	if err != nil {
 		v.Log = i18n.Sentence(i18n.ErrorText(a.Lang, err))
 	}
 }

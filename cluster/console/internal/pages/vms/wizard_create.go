@@ -42,7 +42,8 @@ var newMachine = ui.Wizard{
 			flags[i] = "--disk-size"
 		}
 		seed, seedFlags, err := cloudInitOf(in, len(r.Networks))
-		if r.CloudInit = seed; seed != nil {
+		r.CloudInit = seed
+		if seed != nil {
 			facts = append(facts, ui.Fact{Name: "cloud-init", Text: a.T("yes")})
 		}
 		p := ui.Plan{
@@ -137,7 +138,8 @@ func completeCreation(
 		tell(i18n.Say("%s is being created.", name))
 		stop := reportCopy(ctx, api, name, tell)
 		volume, err := create(ctx, api)
-		if stop(); err != nil || !in.Ticked("protect") {
+		stop()
+		if err != nil || !in.Ticked("protect") {
 			return ui.Outcome{
 				Text: i18n.Say("%s was created on %s.", name, volume), Made: name,
 				Next: []ui.Link{{Path: "/wizard?do=protect&name=" + ui.Escape(name), Text: "Make a VM highly available"}},

@@ -74,7 +74,8 @@ var importMachine = ui.Wizard{
 				tell(i18n.Say("The disks are being copied."))
 				stop := reportCopy(ctx, api, m.Name, tell)
 				res, err := ui.Message(api.VmImport(ctx, connect.NewRequest(r)))
-				if stop(); err != nil {
+				stop()
+				if err != nil {
 					return ui.Outcome{}, err
 				} else if res.Warning != "" {
 					return vmstart.LeftOff(res.Name, res.Warning, r.Place), nil

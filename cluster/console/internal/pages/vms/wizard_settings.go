@@ -121,9 +121,12 @@ var setVMFailover = vmForm{
 var setVMWatch = vmForm{
 	title: "Health checks", intro: "The cluster can act if a VM hangs although its node is healthy.",
 }.policy(func(a ui.Request, g *apipb.GroupInfo, r *apipb.GroupSetRequest) []vmSetting {
-	w, checks, unit := g.GetWatch(), "none", ""
+	w := g.GetWatch()
+	checks := "none"
+	unit := ""
 	for _, item := range w.GetItems() {
-		switch before := map[string]string{"agent": "agent,"}[checks]; item.What {
+		before := map[string]string{"agent": "agent,"}[checks]
+		switch item.What {
 		case "QEMU": // it is listed first, and whenever anything is checked
 			checks = "qemu"
 		case "guest agent":
