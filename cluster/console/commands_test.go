@@ -171,6 +171,7 @@ type desk struct {
 	program string
 	dir     string // has the socket, and the files that commands name
 	changes int    // the number of the fake's changes at the beginning
+	shown   string // the command of the latest form that was accepted
 }
 
 // withEveryState adds what some forms and buttons need: VMs, a service and a node in each of their states.
@@ -220,7 +221,7 @@ func newDesk(t *testing.T, program string) *desk {
 	go node.Serve(l)
 	t.Cleanup(func() { node.Close() })
 	c, s := serve(t, f)
-	return &desk{t, f, f.log, c, browser(t, c, s, "anna"), s.URL, program, dir, len(f.changes)}
+	return &desk{t, f, f.log, c, browser(t, c, s, "anna"), s.URL, program, dir, len(f.changes), ""}
 }
 
 // restart undoes all changes to the fake cluster, and returns the requests that have made them.
@@ -296,6 +297,7 @@ func (d *desk) submit(what string, form url.Values) (refusal string) {
 		return page
 	}
 	command := html.UnescapeString(shown[1])
+	d.shown = command
 	if d.console.server.Wizards[form.Get("do")].OnlyRoot {
 		d.wantValid(what, command)
 		return ""
@@ -386,6 +388,7 @@ func (d *desk) tryForm(use formCase, varied map[string]bool) {
 		return
 	}
 	done := maps.Clone(varied)
+	unchanged := d.shown
 	for _, v := range variationsOf(page, form) {
 		if done[v.field] && (use.command != "" || choiceOf(page, v.field) != "") {
 			continue
@@ -399,6 +402,7 @@ func (d *desk) tryForm(use formCase, varied map[string]bool) {
 			}
 			if !slices.Equal(values, form[v.field]) && d.submit(fmt.Sprintf("%s with %s=%q", what, v.field, values), changed) == "" {
 				varied[v.field] = true
+				d.wantFieldOfFlag(changed, v.field, changedFlags(unchanged, d.shown))
 				break
 			}
 		}

@@ -22,6 +22,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/rpcerr"
 )
 
 // secret is what the nodes of the tests share.
@@ -55,14 +56,17 @@ type fake struct {
 	// withCertificate is the caller that a client certificate identifies.
 	withCertificate access.Caller
 	vms             fakeVMs
-	log             *changeLog // optional
+	log             *changeLog     // optional
+	events          []*apipb.Event // replace the usual ones
+	scrambles       atomic.Bool    // the English of the status and the events is nonsense
+	refusal         error          // of VmCreate
 }
 
 func (f *fake) Services() http.Handler {
 	m := http.NewServeMux()
-	logged := connect.WithInterceptors()
+	logged := connect.WithInterceptors(rpcerr.Codes{})
 	if f.log != nil {
-		logged = connect.WithInterceptors(f.log)
+		logged = connect.WithInterceptors(rpcerr.Codes{}, f.log)
 	}
 	f.handleVMServices(m, logged)
 	fixed := connect.WithOptions(logged, connect.WithInterceptors(connect.UnaryInterceptorFunc(f.recordAndRespond)))
@@ -181,10 +185,16 @@ func (f *fake) Status(context.Context, *connect.Request[apipb.StatusRequest]) (*
 		change(s)
 	}
 	s.Problems = answer.Problems(s)
+	if f.scrambles.Load() {
+		scramble(s)
+	}
 	return connect.NewResponse(s), nil
 }
 
 func (f *fake) Events(_ context.Context, _ *connect.Request[apipb.EventsRequest], out *connect.ServerStream[apipb.Event]) error {
+	if f.events != nil {
+		return f.sendOwnEvents(out)
+	}
 	texts := []string{"vWS08-SQL01 is online on WS08R2-S1", harmful, "WS08R2-S2 was down"}
 	if f.plain {
 		texts = []string{"vWS08-SQL01 was created", "vWS08-DC01 moved to WS08R2-S1", "vWS08-SQL01 is online on WS08R2-S1"}
@@ -264,6 +274,9 @@ func (f *fake) ConfigList(context.Context, *connect.Request[apipb.ConfigListRequ
 }
 
 func (f *fake) VmCreate(ctx context.Context, r *connect.Request[apipb.VmCreateRequest]) (*connect.Response[apipb.VmCreateResponse], error) {
+	if f.refusal != nil {
+		return nil, f.refusal
+	}
 	f.vms.record(r.Msg)
 	f.say(ctx, "creates %s with %d MiB, %d processors, %d bytes and %s", r.Msg.Name, r.Msg.MemoryMib, r.Msg.Cpus, r.Msg.DiskSize, r.Msg.Iso)
 	f.change(func(s *apipb.StatusResponse) {

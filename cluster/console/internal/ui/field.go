@@ -48,6 +48,11 @@ func (f Field) Selected(value string) bool {
 	return f.Value == value
 }
 
+// StandsFor reports whether the user sets with this field what a flag of clusterctl sets.
+func (f Field) StandsFor(flag string) bool {
+	return f.Label != "" && f.Kind != "heading" && flag != "" && flag == cmp.Or(f.Flag, strings.ReplaceAll(f.Name, "_", "-"))
+}
+
 // IsSecret reports whether no page or link may carry the value.
 func (f Field) IsSecret() bool { return f.Kind == "secret" || f.Kind == "secret-lines" }
 

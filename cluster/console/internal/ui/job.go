@@ -36,8 +36,9 @@ type job struct {
 	user    string
 	Title   string // in English
 	command Command
-	again   string // URL of the wizard, with the answers filled in
-	back    string // page that shows the result; optional
+	again   string  // URL of the wizard, with the answers filled in
+	fields  []Field // those of the wizard, whose labels an error names
+	back    string  // page that shows the result; optional
 	Began   time.Time
 	// cancellable allows the user to call cancel.
 	cancellable bool

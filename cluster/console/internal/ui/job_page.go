@@ -34,7 +34,7 @@ func jobPage(a Request) error {
 		a.Health = Health{Sign: "busy", Title: a.T(j.Title), Texts: []string{a.T("The task continues even if you leave this page.")}}
 	case j.err != nil:
 		v.Outcome, v.Again = Outcome{}, j.again
-		a.Health = Health{Sign: "bad", Title: a.T("%s: failed.", a.T(j.Title)), Texts: []string{i18n.Sentence(i18n.ErrorText(a.Lang, j.err))}}
+		a.Health = Health{Sign: "bad", Title: a.T("%s: failed.", a.T(j.Title)), Texts: []string{a.formError(j.err, j.fields)}}
 	default:
 		a.Health = Health{Sign: "well", Title: j.end.Text.In(a.Lang)}
 		if j.end.Partial {

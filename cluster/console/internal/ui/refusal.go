@@ -2,21 +2,34 @@ package ui
 
 import (
 	"slices"
-	"strings"
 
 	"quorate/cluster/console/internal/i18n"
 	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 )
 
-// refuse shows an error in a form. The field that the error is about is marked, and the flags that it names are shown as the labels of
-// their fields.
+// refuse shows an error in a form, and marks the field that it is about.
 func (v *WizardView) refuse(p *Page, err error) {
+	v.Fault = p.formError(err, v.allFields())
+	about := rpcerr.TextOf(err).Field()
+	for _, fields := range [][]Field{v.Fields, v.Advanced, v.Secrets} {
+		if i := indexOfFlag(fields, about); i >= 0 {
+			fields[i].Refused = true
+			v.Unfolded = v.Unfolded || fields[i].Advanced
+			return
+		}
+	}
+}
+
+func (v *WizardView) allFields() []Field { return slices.Concat(v.Fields, v.Advanced, v.Secrets) }
+
+// formError returns the sentence of an error, with the labels of a form's fields instead of their flags.
+func (p Page) formError(err error, fields []Field) string {
 	text := rpcerr.TextOf(err)
 	r := i18n.Renderer(p.Lang)
 	r.Flag = func(flag string) string {
-		if f := v.fieldFor(flag); f != nil {
-			return p.T("“%s”", p.T(f.Label))
+		if i := indexOfFlag(fields, flag); i >= 0 {
+			return p.T("“%s”", p.T(fields[i].Label))
 		}
 		return "--" + flag
 	}
@@ -24,22 +37,9 @@ func (v *WizardView) refuse(p *Page, err error) {
 	if !known || !text.IsCoded() {
 		shown = i18n.ErrorText(p.Lang, err)
 	}
-	v.Fault = i18n.Sentence(shown)
-	if f := v.fieldFor(text.Field()); f != nil {
-		f.Refused = true
-		v.Unfolded = v.Unfolded || f.Advanced
-	}
+	return i18n.Sentence(shown)
 }
 
-// fieldFor returns the field that stands for a flag of clusterctl, or nil.
-func (v *WizardView) fieldFor(flag string) *Field {
-	for _, fields := range [][]Field{v.Fields, v.Advanced, v.Secrets} {
-		i := slices.IndexFunc(fields, func(f Field) bool {
-			return f.Label != "" && flag != "" && (f.Flag == flag || f.Flag == "" && strings.ReplaceAll(f.Name, "_", "-") == flag)
-		})
-		if i >= 0 {
-			return &fields[i]
-		}
-	}
-	return nil
+func indexOfFlag(fields []Field, flag string) int {
+	return slices.IndexFunc(fields, func(f Field) bool { return f.StandsFor(flag) })
 }

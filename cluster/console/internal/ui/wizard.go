@@ -122,6 +122,9 @@ func (s *Server) wizardPage(w http.ResponseWriter, r *http.Request, u User) {
 		}
 		j = s.Jobs.Of(u, v.Form) // the other request of a double click may have started the job meanwhile
 	}
+	if failed := s.Jobs.Of(u, in.Get("failed")); failed != nil && failed.Failure() != nil && v.Plan == nil && v.Fault == "" {
+		v.refuse(&p, failed.Failure())
+	}
 	if confirmed && j == nil && v.Plan != nil && v.Fault == "" {
 		var err error
 		if j, err = s.beginPlan(z, v, u); err != nil {
@@ -146,11 +149,14 @@ func (s *Server) wizardPage(w http.ResponseWriter, r *http.Request, u User) {
 
 // beginPlan starts the job of a confirmed plan.
 func (s *Server) beginPlan(z Wizard, v *WizardView, u User) (*job, error) {
-	again := url.Values{"do": {v.Name}}
+	again := url.Values{"do": {v.Name}, "failed": {v.Form}}
 	for _, g := range v.Given {
 		again.Add(g.Name, g.Value)
 	}
-	j := &job{ID: v.Form, Title: z.Title, command: v.Plan.Command, again: "/wizard?" + again.Encode(), cancellable: z.Cancellable}
+	j := &job{
+		ID: v.Form, Title: z.Title, command: v.Plan.Command, again: "/wizard?" + again.Encode(), fields: v.allFields(),
+		cancellable: z.Cancellable,
+	}
 	if !z.ShowsJob {
 		j.back = v.Cancel
 	}
