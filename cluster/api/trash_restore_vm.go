@@ -116,6 +116,13 @@ func (r *revival) Plan(ctx context.Context, to provision.Target) (provision.Plan
 	} else if err != nil {
 		return plan, rpcerr.Refused(catalog.TrashEntryNotRenamable.Err(r.entry.Entry, err))
 	}
+	lost, err := r.m.LostAnnexed(ctx, vm.Place{Settings: settings, Folder: to.Folder})
+	if err != nil {
+		return plan, err
+	}
+	if len(lost) > 0 && !r.req.Incomplete {
+		return plan, rpcerr.Refused(catalog.TrashedDisksLost.Err(r.Name, message.ListOf(lost, ", ")))
+	}
 	rival := r.rivalFor(ctx, r.Revival)
 	if r.req.NewName != "" && to.Name != r.Name {
 		other, _ := r.m.SharedWithOthers(vm.Place{Settings: settings, Folder: to.Folder}, to.Name)

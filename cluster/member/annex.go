@@ -147,30 +147,59 @@ func (m *Member) settleVolumes(ctx context.Context, folder string, mc *vm.Machin
 	}
 }
 
+// trashedAnnex finds the newest entry of an annexed disk that went to the trash with its VM.
+func (m *Member) trashedAnnex(ctx context.Context, d vm.Disk) (entry Trashed, found bool, err error) {
+	all, unreadable, _ := m.CodedListTrash(ctx, m.VolumeOf(d.Path)) // a volume that was removed has no entries
+	if len(unreadable) > 0 {
+		return entry, false, rpcerr.Refused(catalog.DiskNotRestorableNow.Err(d.Path, unreadable[0]))
+	}
+	for _, t := range slices.Backward(all) {
+		if t.WithMachine && t.Disk.Path == d.Path {
+			return t, true, nil
+		}
+	}
+	return entry, false, nil
+}
+
+// LostAnnexed returns the paths of those annexed disks of a VM in the trash that ReviveAnnexed cannot bring back.
+func (m *Member) LostAnnexed(ctx context.Context, p vm.Place) (lost []string, err error) {
+	for _, d := range p.Annexed() {
+		if _, err := os.Lstat(d.Path); err == nil {
+			continue
+		}
+		_, found, err := m.trashedAnnex(ctx, d)
+		if err != nil {
+			return nil, err
+		}
+		if !found {
+			lost = append(lost, d.Path)
+		}
+	}
+	return lost, nil
+}
+
 // ReviveAnnexed moves the annexed disks of a VM in the trash back to their places, as far as the trashes still have them.
 func (m *Member) ReviveAnnexed(ctx context.Context, p vm.Place) error {
 	for _, d := range p.Annexed() {
 		if _, err := os.Lstat(d.Path); err == nil {
 			continue
 		}
-		all, unreadable, _ := m.CodedListTrash(ctx, m.VolumeOf(d.Path)) // a volume that was removed has no entries
-		if len(unreadable) > 0 {
-			return rpcerr.Refused(catalog.DiskNotRestorableNow.Err(d.Path, unreadable[0]))
+		entry, found, err := m.trashedAnnex(ctx, d)
+		if err != nil {
+			return err
 		}
-		slices.Reverse(all)
-		at := slices.IndexFunc(all, func(t Trashed) bool { return t.WithMachine && t.Disk.Path == d.Path })
-		if at < 0 {
+		if !found {
 			continue // the restore warns of it
 		}
-		bin := m.Bin(all[at].Volume)
-		err := vm.MakeAnnex(d.Path)
+		bin := m.Bin(entry.Volume)
+		err = vm.MakeAnnex(d.Path)
 		if err == nil {
-			err = trash.Move(bin.Content(all[at].ID))(d.Path)
+			err = trash.Move(bin.Content(entry.ID))(d.Path)
 		}
 		if err != nil {
 			return catalog.DiskRestoreFailed.Err(d.Path, err)
 		}
-		_ = bin.Forget(all[at].ID) // a description without content expires
+		_ = bin.Forget(entry.ID) // a description without content expires
 	}
 	return nil
 }

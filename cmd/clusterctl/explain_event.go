@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,8 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/cluster/notify"
+	"quorate/internal/catalog"
+	coded "quorate/internal/message"
 )
 
 // relatedWindow is the time before and after an event within which other events are considered related. A
@@ -66,8 +68,10 @@ func (c *cmdExplainEvent) run(ctx context.Context, cl *client.Client, args []str
 			fmt.Errorf("there is no event %d among the newest 1000: look for it in the journal of clusterd", id))
 	}
 	out := explainEventJSON{Event: newEventJSON(event, c.app.zone), Others: []eventJSON{}}
-	meaning := notify.Meanings[event.Kind]
-	out.Means, out.Remedy = meaning.Means, meaning.Remedy
+	if meaning, found := catalog.MeaningOf(event.Kind, event.Level, cmp.Or(event.Subject, "NAME")); found {
+		out.Means, _ = catalog.English().Render(meaning, coded.Means) // this version's own meaning is known
+		out.Remedy, _ = catalog.English().Render(meaning, coded.Remedy)
+	}
 	if c.app.asJSON() {
 		for _, e := range relatedEvents(all, event) {
 			out.Others = append(out.Others, newEventJSON(e, c.app.zone))

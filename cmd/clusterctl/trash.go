@@ -153,6 +153,7 @@ name.`,
 	f := cmd.Flags()
 	f.StringVar(&c.req.NewName, "as", "", "`name` for the VM; it gets a new UUID and MAC addresses if another VM uses the old ones")
 	f.BoolVar(&c.req.Replace, "replace", false, "move an existing VM with that name to the trash")
+	f.BoolVar(&c.req.Incomplete, "incomplete", false, "restore a VM although its disks on other volumes have left the trash")
 	f.BoolVar(&c.yes, "yes", false, "do not ask before something is replaced")
 	c.app.addPlaceFlag(cmd, &c.req.Place, ownerOnHelp)
 	c.app.trashVolumeFlag(cmd, &c.req.Volume)

@@ -49,6 +49,9 @@ var (
 		"the trash has several entries for {named:q}: name one by its ID. They are, the oldest first: {choices}")
 	BaseCheckpointGone = phrase("base-checkpoint-gone",
 		"{entry} is based on the checkpoint {checkpoint}, which {vm} no longer has")
+	TrashedDisksLost = refusalOf("incomplete", "trashed-disks-lost",
+		"{vm} cannot start without its disks {disks}, which are no longer in the trash of their volumes: to get its other disks "+
+			"back, use --incomplete, and then remove these disks from it")
 )
 
 // Reasons and other parts of sentences about the trash.

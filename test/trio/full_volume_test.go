@@ -39,7 +39,11 @@ func TestFullVolume(t *testing.T) {
 	for _, step := range []struct {
 		name string
 		play func(fullTest)
-	}{{"ways out", waysOutOfAFullVolume}, {"disk from another volume", diskComesBackFromAnotherVolume}} {
+	}{
+		{"ways out", waysOutOfAFullVolume},
+		{"disk from another volume", diskComesBackFromAnotherVolume},
+		{"VM whose other disk is lost", incompleteVMNeedsItsFlag},
+	} {
 		t.Run(step.name, func(t *testing.T) { step.play(fullTest{trashTest{t, c, root, c.Nodes[1].Root().Cluster}, small}) })
 	}
 }
@@ -128,4 +132,27 @@ func diskComesBackFromAnotherVolume(t fullTest) {
 	if !strings.Contains(string(settings), "disk1.raw") || len(t.entries()) > 0 {
 		t.Errorf("after the restore, want an empty trash and disk1.raw in the settings; got %v and:\n%s", t.entries(), settings)
 	}
+}
+
+// Regression: the VM came back highly available, and could never start.
+func incompleteVMNeedsItsFlag(t fullTest) {
+	ctx := t.Context()
+	t.createWithTwoDisks("half")
+	add := &apipb.VmChangeRequest_AddDisk{AddDisk: &apipb.VmDiskAdd{Size: 1 << 20, Volume: smallVolume}}
+	t.must(t.root.VmChange(ctx, connect.NewRequest(&apipb.VmChangeRequest{Name: "half", Change: add})))
+	disks, _ := filepath.Glob(filepath.Join(t.small, "*half*", "disk*"))
+	if len(disks) != 1 {
+		t.Fatalf("the second volume has the disks %v, want one", disks)
+	}
+	t.must(t.root.VmDelete(ctx, connect.NewRequest(&apipb.VmDeleteRequest{Name: "half"})))
+	t.must(t.root.TrashEmpty(ctx, connect.NewRequest(&apipb.TrashEmptyRequest{Volume: smallVolume})))
+
+	t.refused("cannot start without its disks")(t.restore(&apipb.TrashRestoreRequest{Entry: "half"}))
+	if entries := t.entries(); len(entries) != 1 {
+		t.Fatalf("after the refusal the trash has %v, want the VM", entries)
+	}
+	t.must(t.restore(&apipb.TrashRestoreRequest{Entry: "half", Incomplete: true}))
+	remove := &apipb.VmChangeRequest_RemoveDisk{RemoveDisk: &apipb.VmDiskRemove{Disk: filepath.Base(disks[0])}}
+	t.must(t.root.VmChange(ctx, connect.NewRequest(&apipb.VmChangeRequest{Name: "half", Change: remove})))
+	t.must(t.root.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: "half"})))
 }

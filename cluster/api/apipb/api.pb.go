@@ -33408,6 +33408,7 @@ type TrashRestoreRequest struct {
 	NewName       string                 `protobuf:"bytes,3,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"` // restore a VM under this name
 	Replace       bool                   `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`               // move a conflicting VM to the trash
 	Check         bool                   `protobuf:"varint,5,opt,name=check,proto3" json:"check,omitempty"`                   // dry run: only validate the request and report what would be replaced
+	Incomplete    bool                   `protobuf:"varint,6,opt,name=incomplete,proto3" json:"incomplete,omitempty"`         // restore a VM although its disks on other volumes have left the trash
 	Place         *StartPlace            `protobuf:"bytes,2000,opt,name=place,proto3" json:"place,omitempty"`                 // chooses the owner; unset: the called node if the VM fits there
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -33474,6 +33475,13 @@ func (x *TrashRestoreRequest) GetReplace() bool {
 func (x *TrashRestoreRequest) GetCheck() bool {
 	if x != nil {
 		return x.Check
+	}
+	return false
+}
+
+func (x *TrashRestoreRequest) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
 	}
 	return false
 }
@@ -36639,13 +36647,16 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\akeep_ms\x18\x02 \x01(\x03R\x06keepMs\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x03 \x03(\tR\n" +
-	"unreadable\"\xda\x01\n" +
+	"unreadable\"\xfa\x01\n" +
 	"\x13TrashRestoreRequest\x12\x1b\n" +
 	"\x05entry\x18\x01 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x05entry\x12!\n" +
 	"\x06volume\x18\x02 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\x12 \n" +
 	"\bnew_name\x18\x03 \x01(\tB\x05\xa8\xb6\x18\x80\bR\anewName\x12\x18\n" +
 	"\areplace\x18\x04 \x01(\bR\areplace\x12\x14\n" +
-	"\x05check\x18\x05 \x01(\bR\x05check\x121\n" +
+	"\x05check\x18\x05 \x01(\bR\x05check\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x06 \x01(\bR\n" +
+	"incomplete\x121\n" +
 	"\x05place\x18\xd0\x0f \x01(\v2\x1a.quorate.api.v1.StartPlaceR\x05place\"\x91\x03\n" +
 	"\x14TrashRestoreResponse\x120\n" +
 	"\x05entry\x18\x01 \x01(\v2\x1a.quorate.api.v1.TrashEntryR\x05entry\x12\x12\n" +

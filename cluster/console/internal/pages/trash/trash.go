@@ -9,6 +9,7 @@ import (
 	"quorate/cluster/console/internal/ui"
 	"quorate/cluster/console/internal/vmstart"
 	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/trash"
 )
 
@@ -76,14 +77,15 @@ var restoreFromTrash = ui.Wizard{
 		if e.Kind == trash.Deleted || e.Kind == trash.Replaced {
 			fields = append(fields, ui.Field{Name: "vm", Kind: "hidden", Value: e.Machine, IsSubject: true},
 				ui.Field{Name: "as", Label: "Name of the VM", Hint: "Empty: the name that it had.", Kind: "text"},
-				ui.Field{Name: "replace", Label: "Replace the VM that has this name now", Kind: "tick"}, vmstart.Field(a.Page, false))
+				ui.Field{Name: "replace", Label: "Replace the VM that has this name now", Kind: "tick"}, vmstart.Field(a.Page, false),
+				ui.Field{Name: "incomplete", Label: "Restore it even if disks on other volumes are lost", Kind: "tick", Advanced: true})
 		}
 		return fields, nil
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
 		request := func(check bool) *apipb.TrashRestoreRequest {
 			return &apipb.TrashRestoreRequest{
-				Place: vmstart.Place(in),
+				Place: vmstart.Place(in), Incomplete: in.Ticked("incomplete"),
 				Entry: in.Get("entry"), Volume: in.Get("volume"), NewName: in.Get("as"), Replace: in.Ticked("replace"), Check: check,
 			}
 		}
@@ -95,11 +97,11 @@ var restoreFromTrash = ui.Wizard{
 			Title: a.T("Restore %s from the trash?", res.Name), PointMs: res.Entry.GetAtMs(),
 			Facts: []ui.Fact{{Name: a.T("What"), Text: discardedText(a.Page, res.Entry)}},
 			Command: ui.Clusterctl("trash restore", in.Get("entry")).With("--volume", in.Get("volume")).With("--as", in.Get("as")).
-				When(in.Ticked("replace"), "--replace"),
+				When(in.Ticked("replace"), "--replace").When(in.Ticked("incomplete"), "--incomplete"),
 			Run: ui.Reporting(ui.Service.TrashRestore, request(false), func(res *apipb.TrashRestoreResponse) ui.Outcome {
 				end := ui.Outcome{Text: i18n.Say("%s was restored.", res.Name), Made: res.Name, ShowsPage: true}
-				for _, text := range res.Warnings {
-					end.Facts = append(end.Facts, ui.Fact{Name: a.T("Warning"), Text: a.ReportedText(message.Plain(text))})
+				for _, text := range messagepb.Texts(res.CodedWarnings, res.Warnings) {
+					end.Facts = append(end.Facts, ui.Fact{Name: a.T("Warning"), Text: a.ReportedText(text)})
 				}
 				return end
 			}),
