@@ -50,7 +50,7 @@ func Found(c *pb.Cluster, first *pb.Node) *Database {
 	d := NewDatabase()
 	d.s.Cluster = c
 	why := catalog.OneNode.With()
-	d.s.Quorum = &pb.Quorum{Mode: pb.QuorumMode_QUORUM_MODE_NODE_MAJORITY, Why: why.String(), CodedWhy: messagepb.Of(why)}
+	d.s.Quorum = &pb.Quorum{Mode: pb.QuorumMode_QUORUM_MODE_NODE_MAJORITY, Why: why.String(), CodedWhy: d.coded(why)}
 	first.State, first.Epoch = pb.NodeState_NODE_STATE_UP, 1
 	d.s.Nodes = map[uint64]*pb.Node{first.Id: first}
 	d.s.NextNode = first.Id + 1

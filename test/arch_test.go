@@ -238,7 +238,8 @@ var tools = []string{
 // generated code and the shared tools.
 func TestAdaptersKnowNoOtherAdapter(t *testing.T) {
 	everyones := func(rel, imp string) bool {
-		return imp == "disk" || strings.HasPrefix(imp, "disk/") || slices.Contains(tools, imp) || strings.HasSuffix(imp, "pb") ||
+		return imp == "disk" || strings.HasPrefix(imp, "disk/") || slices.Contains(tools, imp) || slices.Contains(forAllPure, module+imp) ||
+			strings.HasSuffix(imp, "pb") ||
 			strings.HasSuffix(imp, "connect") || strings.HasPrefix(imp, rel+"/")
 	}
 	for _, p := range packages(t) {

@@ -145,7 +145,7 @@ func Volume(s *pb.State, v *pb.Volume) *apipb.VolumeInfo {
 			Rate: v.UnmapRate, Fenceable: v.UnmapFenceable, SweptPercent: st.GetSweptPercent(), Withheld: st.GetWithheld(), Fault: st.GetFault(),
 		}
 	}
-	if n := s.Nodes[v.Coordinator]; v.Removing {
+	if v.Removing {
 		out.State = "removing"
 	} else if v.Maintenance && cluster.IsClosed(s, v) {
 		out.State = "maintenance"
@@ -153,7 +153,7 @@ func Volume(s *pb.State, v *pb.Volume) *apipb.VolumeInfo {
 		out.State = "closing"
 	} else if v.Directory != "" {
 		out.State = DirectoryState(s, v)
-	} else if n.GetState() != pb.NodeState_NODE_STATE_UP || cluster.NobodyReaches(s, v) {
+	} else if s.Nodes[v.Coordinator].GetState() != pb.NodeState_NODE_STATE_UP || cluster.NobodyReaches(s, v) {
 		out.State = "offline"
 	} else if v.ReadyEpoch < v.Epoch {
 		out.State = "paused"

@@ -188,7 +188,8 @@ func backupsOfMachines(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.BackupTargets)) {
 		if now.BackupTargets[name] == nil {
 			set := &pb.BackupTargetSet{Add: true, Target: proto.CloneOf(saved.BackupTargets[name])}
-			if id := saved.Cluster.GetId(); cluster.FormatOf(now) < cluster.IdentityFormat {
+			id := saved.Cluster.GetId()
+			if cluster.FormatOf(now) < cluster.IdentityFormat {
 				set.Target.Id = ""
 				set.Target.FormerClusters = nil
 				set.Target.Uncompressed = false

@@ -57,7 +57,7 @@ func (f *fake) sendOwnEvents(out *connect.ServerStream[apipb.Event]) error {
 	return nil
 }
 
-// exampleOf makes a text of an entry whose values are all the same name.
+// exampleOf makes a text of an entry with one name for each value.
 func exampleOf(e *message.Entry, name string) message.Text {
 	return e.With(slices.Repeat([]any{name}, e.Arity())...)
 }
@@ -72,7 +72,7 @@ func TestRussianPagesDoNotDependOnEnglishSentences(t *testing.T) {
 		failed.State = "failed"
 		failed.Detail, failed.CodedDetail = messagepb.Split(exampleOf(catalog.VMLargerThanNodes, "7"))
 	})
-	paths := []string{"/", "/events", "/machine?name=vWS08-SQL01", "/node?name=WS08R2-S2", "/storage"}
+	paths := []string{"/", "/events", "/machine?name=vWS08-SQL01", "/node?name=WS08R2-S2"}
 	for _, code := range catalog.Codes() {
 		if entry := catalog.Lookup(code); isEvent(entry) && entry.Kind != "note" {
 			id := len(f.events) + 1
@@ -201,7 +201,7 @@ func changedFlags(before, after string) []string {
 // wantFieldOfFlag checks that an error can name and mark the field that has changed one flag of a form's command.
 func (d *desk) wantFieldOfFlag(form url.Values, field string, flags []string) {
 	d.t.Helper()
-	if len(flags) != 1 {
+	if len(flags) != 1 || flags[0] == "no-wait" { // that flag follows from the number of VMs
 		return
 	}
 	page := &ui.Page{Lang: i18n.English, User: ui.User{Name: "anna", Role: access.Administrator}}

@@ -176,7 +176,7 @@ func refuseUnknownCommand(cmd *cobra.Command, args []string) error {
 	}
 	text := fmt.Sprintf("%q is not a command of %q", args[0], cmd.CommandPath())
 	if meant := commandMeant(cmd, args[0]); meant != "" {
-		return fmt.Errorf("%s; did you mean `clusterctl %s`?", text, meant)
+		return fmt.Errorf("%s; did you mean `%s %s`?", text, cmd.Root().Name(), meant)
 	}
 	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
 		return fmt.Errorf("%s; did you mean %q?", text, near[0])

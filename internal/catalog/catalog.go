@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 
 	"quorate/internal/message"
@@ -83,13 +84,16 @@ func TextOf(v message.Value) message.Text {
 	return message.New(english, m)
 }
 
-// Vocabulary returns the words of all sentences and commands.
-func Vocabulary() map[string]bool {
-	words := map[string]bool{"clusterctl": true}
-	for _, e := range entries {
-		for _, word := range strings.FieldsFunc(e.Words(), func(r rune) bool { return r != '-' && !unicode.IsLetter(r) }) {
-			words[word] = true
-		}
+// prose has the words of all sentences and commands, each between spaces.
+var prose = sync.OnceValue(func() string {
+	var all strings.Builder
+	all.WriteString(" clusterctl ")
+	for _, code := range Codes() {
+		words := strings.FieldsFunc(entries[code].Words(), func(r rune) bool { return r != '-' && !unicode.IsLetter(r) })
+		all.WriteString(strings.Join(words, " ") + " . ")
 	}
-	return words
-}
+	return all.String()
+})
+
+// HasWords reports whether a sentence or a command has these words, in this order.
+func HasWords(words string) bool { return strings.Contains(prose(), " "+words+" ") }

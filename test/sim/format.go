@@ -4,7 +4,8 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
@@ -62,16 +63,17 @@ type formatCheck struct {
 	commands int
 }
 
-// codesEvery is how often the codes are checked, in commands. Each check copies the database.
+// codesEvery is how often the codes are checked, in commands. Each check visits the whole database.
 const codesEvery = 16
 
 func (c *formatCheck) checkCodes(s *pb.State) {
 	if cluster.FormatOf(s) < cluster.CodeFormat {
-		stripped := proto.CloneOf(s)
-		messagepb.Strip(stripped)
-		if proto.Size(stripped) != proto.Size(s) {
-			c.w.fail("format", "the database of format %d has the code of a text, which an older node would not store", cluster.FormatOf(s))
-		}
+		_ = protorange.Range(s.ProtoReflect(), func(at protopath.Values) error { // it returns only the function's error
+			if f := at.Index(-1).Step.FieldDescriptor(); f != nil && messagepb.IsCoded(f) {
+				c.w.fail("format", "the database of format %d has a code in %s, which an older node would not store", cluster.FormatOf(s), at.Path)
+			}
+			return nil
+		})
 	}
 	for _, e := range s.Events[max(0, len(s.Events)-codesEvery):] {
 		rendered, _ := catalog.English().Render(e.CodedText.Text(e.Text).Message(), message.Sentence)

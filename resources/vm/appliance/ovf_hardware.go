@@ -260,9 +260,9 @@ func (h *ovfHardware) rank(item *element, order []string) []int64 {
 	first := int64(math.MaxInt64)
 	if at := slices.Index(order, item.value("InstanceID")); at >= 0 {
 		first = int64(at)
-	} else if n := number(item.value("BootOrder")); isTrue(disk.attr("boot")) { // both are from oVirt
+	} else if isTrue(disk.attr("boot")) { // this and BootOrder are from oVirt
 		first = 0
-	} else if n > 0 {
+	} else if n := number(item.value("BootOrder")); n > 0 {
 		first = n
 	}
 	buses := busOrder

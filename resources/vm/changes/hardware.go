@@ -23,6 +23,9 @@ type Hardware struct {
 	UpdateCertificates bool
 }
 
+// apply makes Hardware a Change of its own, as it was released.
+func (c Hardware) apply(s, running *vm.Settings) error { return Set{Hardware: c}.apply(s, running) }
+
 // complete adds to the changed settings what follows from the values of the change, and the devices that it asks for.
 func (c Hardware) complete(s *vm.Settings, values vmsetting.Values) (err error) {
 	if c.UpgradeDevices {

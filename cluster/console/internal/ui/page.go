@@ -127,7 +127,8 @@ func (p *Page) failed(err error) {
 func (s *Server) RenderError(w http.ResponseWriter, p Page, err error) {
 	p.failed(err)
 	status := http.StatusServiceUnavailable
-	if _, own := errors.AsType[*i18n.FaultError](err); errors.Is(err, ErrRole) || connect.CodeOf(err) == connect.CodePermissionDenied {
+	_, own := errors.AsType[*i18n.FaultError](err)
+	if errors.Is(err, ErrRole) || connect.CodeOf(err) == connect.CodePermissionDenied {
 		status = http.StatusForbidden
 	} else if own || connect.CodeOf(err) == connect.CodeNotFound {
 		status = http.StatusNotFound

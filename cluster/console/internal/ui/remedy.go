@@ -21,6 +21,7 @@ var remedies = map[string]remedy{
 	"arm":                   {wizard: "arm"},
 	"backup report":         {page: "/backups"},
 	"backup run":            {wizard: "backup-run"},
+	"backup run NAME":       {wizard: "backup-run"},
 	"backup schedule":       {wizard: "schedule"},
 	"backup status":         {page: "/backups"},
 	"backup target list":    {page: "/backups"},

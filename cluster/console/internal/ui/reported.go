@@ -15,16 +15,16 @@ func (p Page) ReportedText(text message.Text) string { return i18n.ReportedText(
 
 // Reported renders a text of the cluster in the page's language. A text without a translation is marked as English.
 func (p Page) Reported(text message.Text) template.HTML {
-	return p.markedByLanguage(text.String(), p.ReportedText(text))
+	return p.markedByLanguage(text, p.ReportedText(text), text.String())
 }
 
 // ReportedSentence is Reported for a text that stands alone.
 func (p Page) ReportedSentence(text message.Text) template.HTML {
-	return p.markedByLanguage(i18n.Sentence(text.String()), i18n.Sentence(p.ReportedText(text)))
+	return p.markedByLanguage(text, i18n.Sentence(p.ReportedText(text)), i18n.Sentence(text.String()))
 }
 
-func (p Page) markedByLanguage(original, shown string) template.HTML {
-	if p.Lang != i18n.English && shown == original && original != "" {
+func (p Page) markedByLanguage(text message.Text, shown, english string) template.HTML {
+	if p.Lang != i18n.English && catalog.Lookup(text.Code()) == nil && shown == english && !text.IsZero() {
 		return `<span lang="en">` + prose(shown) + `</span>`
 	}
 	return prose(shown)

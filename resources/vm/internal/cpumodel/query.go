@@ -109,7 +109,8 @@ func supportOf(defs []qmp.CPUDefinition, all qmp.CPUModel) Support {
 		}
 		missing = slices.Clone(missing)
 		for _, f := range parts[1:] {
-			if feature := f[1:]; f[0] == '-' {
+			feature := f[1:]
+			if f[0] == '-' {
 				missing = slices.DeleteFunc(missing, func(m string) bool { return m == feature })
 			} else if !slices.Contains(p.Features, feature) {
 				missing = append(missing, feature)

@@ -39,7 +39,7 @@ var setBackupReport = ui.Wizard{
 		r, err := ui.ReadNow(a, ui.Service.BackupReport, &apipb.BackupReportRequest{})
 		return []ui.Field{
 			{Name: "daily", Label: "Sent at", Hint: "As in 07:00. Empty: never.", Kind: "text", Value: r.GetDaily()},
-			{Name: "zone", Label: "Time zone", Hint: "As in Europe/Berlin. Empty: UTC.", Kind: "text", Value: r.GetTimeZone()},
+			{Name: "zone", Flag: "time-zone", Label: "Time zone", Hint: "As in Europe/Berlin. Empty: UTC.", Kind: "text", Value: r.GetTimeZone()},
 		}, err
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {

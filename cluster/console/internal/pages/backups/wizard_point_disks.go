@@ -28,7 +28,7 @@ var attachPoint = ui.Wizard{
 		disks, err := pointDiskOptions(a, in)
 		return append(pointFields(a, in),
 			ui.Choose(ui.Field{Name: "to", Label: "VM", Value: in.Get("name")}, ui.VMOptions(a.Status)...),
-			ui.Field{Name: "disks", Label: "Disks", Kind: "several", Options: disks, Hint: "If you select none, all are attached."},
+			ui.Field{Name: "disks", Flag: "disk", Label: "Disks", Kind: "several", Options: disks, Hint: "If you select none, all are attached."},
 			ui.DurationField(ui.Field{Name: "for", Label: "Detach them after", Hint: "Empty: 8 hours."}, 0),
 			ui.Choose(ui.Field{Name: "controller", Label: "Bus", Advanced: true},
 				ui.OrDefault(a.T("USB for Windows, otherwise SCSI"), ui.Option{Value: "usb", Text: "USB"}, ui.Option{Value: "scsi", Text: "SCSI"})...),
@@ -62,7 +62,7 @@ var restorePointDisk = ui.Wizard{
 		disks, err := pointDiskOptions(a, in)
 		return append(pointFields(a, in),
 			ui.Choose(ui.Field{Name: "disk", Label: "Disk"}, disks...),
-			ui.Choose(ui.Field{Name: "to", Label: "VM", Value: in.Get("name")}, ui.VMOptions(a.Status)...),
+			ui.Choose(ui.Field{Name: "to", Flag: "as", Label: "VM", Value: in.Get("name")}, ui.VMOptions(a.Status)...),
 			ui.Field{Name: "replace", Label: "Replace its disk with that name", Kind: "tick", Hint: "Otherwise the disk is added."},
 		), err
 	},

@@ -99,7 +99,7 @@ var restoreCopy = ui.Wizard{
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		return append(pointFields(a, in),
 			ui.Field{Name: "as", Label: "Name of the new VM", Kind: "text", Must: true, Value: copyName(a.Status, in.Get("name"))},
-			ui.Choose(ui.Field{Name: "volume", Label: "Volume"}, append([]ui.Option{{Text: a.T("where it is")}}, ui.VolumesOf(a)...)...),
+			ui.Choose(ui.Field{Name: "volume", Flag: "to", Label: "Volume"}, append([]ui.Option{{Text: a.T("where it is")}}, ui.VolumesOf(a)...)...),
 			copyNICsField(a), vmstart.Field(a.Page, false), vmstart.EarlyField, vmstart.BandwidthField), nil
 	},
 }
@@ -118,7 +118,7 @@ func copyNICsField(a ui.Request) ui.Field {
 		options = append(options, ui.Option{Value: network.Value, Text: a.T("connected to %s", network.Text)})
 	}
 	hint := i18n.Say("The copy has the host name and the static addresses of the original.").Text
-	return ui.Choose(ui.Field{Name: "nics", Label: "NICs of the new VM", Hint: hint}, options...)
+	return ui.Choose(ui.Field{Name: "nics", Flag: "disconnected", Label: "NICs of the new VM", Hint: hint}, options...)
 }
 
 // chosenNICs reads copyNICsField. A VM that gets its own name back keeps its NICs.
@@ -137,7 +137,8 @@ var restoreDeleted = ui.Wizard{
 	Title: "Restore a deleted VM", Intro: "The VM comes back with its name, UUID and MAC addresses. It is highly available.",
 	Back: ui.BackToNamed("/points"), Prepare: prepareRestore,
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
-		return append(pointFields(a, in), ui.Choose(ui.Field{Name: "volume", Label: "Volume"}, ui.VolumesOf(a)...), vmstart.Field(a.Page, false),
+		return append(pointFields(a, in), ui.Choose(ui.Field{Name: "volume", Flag: "to", Label: "Volume"}, ui.VolumesOf(a)...),
+			vmstart.Field(a.Page, false),
 			vmstart.EarlyField, vmstart.BandwidthField), nil
 	},
 }

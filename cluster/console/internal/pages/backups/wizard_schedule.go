@@ -85,7 +85,10 @@ func scheduleFields(a ui.Request, in ui.Input) ([]ui.Field, error) {
 			Name: "window", Label: "Window", Kind: "text", Value: strings.TrimSuffix(s.Window, "always"),
 			Hint: "Backups begin between these times, as in 22:00-05:00. Empty: at any time, and the first one now.",
 		},
-		{Name: "zone", Label: "Time zone", Hint: "Of the window, as in Europe/Berlin. Empty: UTC.", Kind: "text", Value: s.TimeZone},
+		{
+			Name: "zone", Flag: "time-zone", Label: "Time zone", Hint: "Of the window, as in Europe/Berlin. Empty: UTC.", Kind: "text",
+			Value: s.TimeZone,
+		},
 		{
 			Name: "machines", Label: "VMs", Kind: "several", Options: vms, Values: s.Machines,
 			Hint: "If you select no VM and no tag, all VMs are backed up, also those that are added later.",

@@ -63,7 +63,10 @@ func notificationFields(a ui.Request, name string, own ...ui.Field) []ui.Field {
 		ui.Choose(ui.Field{Name: "severity", Label: "Events"}, severities...),
 	}
 	return append(append(first, own...),
-		ui.Field{Name: "kinds", Label: "Only these kinds", Hint: "As in node-down, backup-*. Empty: all kinds.", Kind: "text", Advanced: true})
+		ui.Field{
+			Name: "kinds", Flag: "kind", Label: "Only these kinds", Hint: "As in node-down, backup-*. Empty: all kinds.", Kind: "text",
+			Advanced: true,
+		})
 }
 
 // notificationPlan completes the request and the command for a new target.
@@ -110,7 +113,7 @@ var notifyByWebhook = ui.Wizard{
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		return notificationFields(a, "webhook",
 			ui.Field{Name: "url", Label: "URL", Hint: "It is hidden, because its path often is a secret.", Kind: "secret", Must: true},
-			ui.Field{Name: "token", Label: "Bearer token", Hint: "Empty: none.", Kind: "secret"}), nil
+			ui.Field{Name: "token", Flag: "token-file", Label: "Bearer token", Hint: "Empty: none.", Kind: "secret"}), nil
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
 		r := &apipb.NotifyAddRequest{Webhook: in.Get("url"), Secret: in.Get("token")}

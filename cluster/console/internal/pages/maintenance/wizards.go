@@ -43,7 +43,7 @@ var shutDownCluster = ui.Wizard{
 	Operators: true, Back: ui.BackTo("/maintenance"),
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		return []ui.Field{
-			ui.Choose(ui.Field{Name: "how", Label: "VMs"},
+			ui.Choose(ui.Field{Name: "how", Flag: "stop", Label: "VMs"},
 				ui.Option{Value: "save", Text: a.T("save them")}, ui.Option{Value: "stop", Text: a.T("shut them down")}),
 			ui.ReasonField(),
 			{Name: "confirm", Label: "Type the name of the cluster", Kind: "text", Must: true},

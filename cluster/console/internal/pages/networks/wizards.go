@@ -30,7 +30,7 @@ var setNetwork = ui.Wizard{
 			{Name: "name", Label: "Name", Hint: "Empty: as it is.", Kind: "text"},
 			ui.Choose(ui.Field{Name: "role", Label: "Role"}, roles...),
 			{
-				Name: "order", Label: "Order for migrations", Kind: "number",
+				Name: "order", Flag: "migration-order", Label: "Order for migrations", Kind: "number",
 				Hint: "VMs migrate over the network with the lowest number. 0: none. Empty: as it is.",
 			},
 			{Name: "metric", Label: "Metric", Hint: "The cluster prefers the lowest. Empty: as it is.", Kind: "number", Min: 1, Advanced: true},

@@ -69,7 +69,10 @@ var setFence = ui.Wizard{
 			ui.SubjectField(in, "node"),
 			ui.Tick(ui.Field{Name: "always", Label: "Cut the power whenever the node fails, not only if other fencing fails"}, f.GetAlways()),
 			ui.Tick(ui.Field{Name: "stay-off", Label: "Do not switch the node on again"}, f.GetStayOff()),
-			ui.DurationField(ui.Field{Name: "timeout", Label: "Timeout", Hint: "Of one run, as in 3m. Empty: that of the agent."}, f.GetTimeoutMs()),
+			ui.DurationField(ui.Field{
+				Name: "timeout", Flag: "agent-timeout", Label: "Timeout",
+				Hint: "Of one run, as in 3m. Empty: that of the agent.",
+			}, f.GetTimeoutMs()),
 		}, err
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {

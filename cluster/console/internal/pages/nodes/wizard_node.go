@@ -38,7 +38,7 @@ var setNode = ui.Wizard{
 		return []ui.Field{
 			ui.SubjectField(in, "name"),
 			{Name: "site", Label: "Site", Hint: "The nodes that can fail together, such as those in one room.", Kind: "text", Value: n.Site},
-			{Name: "classes", Label: "Classes", Hint: "Separated by commas.", Kind: "text", Value: strings.Join(n.Classes, ", ")},
+			{Name: "classes", Flag: "class", Label: "Classes", Hint: "Separated by commas.", Kind: "text", Value: strings.Join(n.Classes, ", ")},
 			{Name: "address", Label: "New address", Hint: "Only if the others no longer find the node.", Kind: "text", Advanced: true},
 		}, nil
 	},

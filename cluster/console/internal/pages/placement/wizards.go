@@ -16,7 +16,10 @@ var setPlacement = ui.Wizard{
 	AtOnce: true, Back: ui.BackTo("/placement"),
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		info, err := ui.ReadNow(a, ui.Service.PlacementShow, &apipb.PlacementShowRequest{})
-		cpus := ui.Field{Name: "cpus", Label: "CPUs for VMs", Hint: "400% allows four vCPUs for each CPU. Empty: no limit.", Kind: "text"}
+		cpus := ui.Field{
+			Name: "cpus", Flag: "processors", Label: "CPUs for VMs", Hint: "400% allows four vCPUs for each CPU. Empty: no limit.",
+			Kind: "text",
+		}
 		if info.GetCpuPercent() > 0 {
 			cpus.Value = fmt.Sprint(info.CpuPercent, "%")
 		}
@@ -30,7 +33,7 @@ var setPlacement = ui.Wizard{
 				Name: "reserve", Label: "Nodes in reserve", Hint: "The cluster warns if not all VMs could start after that many nodes failed.",
 				Kind: "number", Must: true, Value: fmt.Sprint(info.GetReserve()),
 			},
-			ui.Tick(ui.Field{Name: "refuse", Label: "Refuse starts that use the reserve"}, info.GetRefuse()),
+			ui.Tick(ui.Field{Name: "refuse", Flag: "refuse-starts", Label: "Refuse starts that use the reserve"}, info.GetRefuse()),
 		}, err
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {

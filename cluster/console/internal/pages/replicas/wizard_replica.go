@@ -125,10 +125,10 @@ var failOverReplica = ui.Wizard{
 		points, err := replicaPointOptions(a, in.Get("name"))
 		return []ui.Field{
 			ui.SubjectField(in, "name"),
-			ui.Choose(ui.Field{Name: "kind", Label: "Kind"}, ui.Option{Value: "planned", Text: a.T("planned: nothing is lost")},
+			ui.Choose(ui.Field{Name: "kind", Flag: "force", Label: "Kind"}, ui.Option{Value: "planned", Text: a.T("planned: nothing is lost")},
 				ui.Option{Value: "forced", Text: a.T("forced: the other site is lost")}),
 			ui.Choose(ui.Field{Name: "point", Label: "Restore point", Hint: "Only a forced failover can use an earlier one."}, points...),
-			{Name: "off", Label: "Leave the VM off", Kind: "tick"},
+			{Name: "off", Flag: "stay-off", Label: "Leave the VM off", Kind: "tick"},
 			{Name: "confirm", Label: "Type the name of the VM", Kind: "text", Must: true},
 		}, err
 	},
@@ -242,7 +242,10 @@ var setPeer = ui.Wizard{
 		p, err := peerNamed(a.Status, in.Get("peer"))
 		return []ui.Field{
 			ui.SubjectField(in, "peer"),
-			{Name: "addresses", Label: "Addresses of its nodes", Kind: "lines", Must: true, Value: strings.Join(p.GetAddresses(), "\n")},
+			{
+				Name: "addresses", Flag: "address", Label: "Addresses of its nodes", Kind: "lines", Must: true,
+				Value: strings.Join(p.GetAddresses(), "\n"),
+			},
 			ui.RateField(ui.Field{Name: "bandwidth", Label: "Bandwidth of each node"}, p.GetBandwidth()),
 		}, err
 	},

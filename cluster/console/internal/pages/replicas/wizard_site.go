@@ -25,7 +25,7 @@ var failOverSite = ui.Wizard{
 		}
 		return []ui.Field{
 			{Name: "order", Label: "VMs", Hint: "One on each line.", Kind: "lines", Must: true, Value: strings.Join(received, "\n")},
-			ui.Choose(ui.Field{Name: "kind", Label: "Kind"},
+			ui.Choose(ui.Field{Name: "kind", Flag: "force", Label: "Kind"},
 				ui.Option{Value: "test", Text: a.T("test: copies start, and the originals keep running")},
 				ui.Option{Value: "planned", Text: a.T("planned: nothing is lost")},
 				ui.Option{Value: "forced", Text: a.T("forced: the other site is lost")}),

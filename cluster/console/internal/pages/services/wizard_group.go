@@ -87,12 +87,12 @@ var setGroupPolicy = ui.Wizard{
 				Name: "failovers", Label: "Failovers in a period", Hint: "0: no limit.", Kind: "number", Advanced: true,
 				Value: fmt.Sprint(p.GetMaxFailovers()),
 			},
-			ui.DurationField(ui.Field{Name: "period", Label: "Period", Advanced: true}, p.GetFailoverPeriodMs()),
+			ui.DurationField(ui.Field{Name: "period", Flag: "failover-period", Label: "Period", Advanced: true}, p.GetFailoverPeriodMs()),
 			{
 				Name: "after", Label: "Starts after", Kind: "several", Options: ui.GroupOptions(a.Status, g.GetName()), Values: p.GetAfter(),
 				Advanced: true,
 			},
-			ui.DurationField(ui.Field{Name: "delay", Label: "Delay after their start", Advanced: true}, p.GetAfterDelayMs()),
+			ui.DurationField(ui.Field{Name: "delay", Flag: "after-delay", Label: "Delay after their start", Advanced: true}, p.GetAfterDelayMs()),
 		}, err
 	},
 }

@@ -141,7 +141,10 @@ var setResource = ui.Wizard{
 				Name: "needs", Label: "Depends on", Hint: "Other resources, as in ip,db1|db2. Of those joined by |, one is enough.", Kind: "text",
 				Value: strings.Join(old.GetNeeds(), ","),
 			},
-			ui.Tick(ui.Field{Name: "stays", Label: "If it keeps failing, do not move the service to another node", Advanced: true}, old.GetStays()),
+			ui.Tick(ui.Field{
+				Name: "stays", Flag: "on-failure", Label: "If it keeps failing, do not move the service to another node",
+				Advanced: true,
+			}, old.GetStays()),
 			ui.Field{Name: "restarts", Label: "Restarts in a period", Kind: "number", Value: restarts, Advanced: true})
 		for _, t := range resourceTimes {
 			t.field.Advanced = true

@@ -30,7 +30,7 @@ var newVolume = ui.Wizard{
 			ui.Choose(ui.Field{Name: "disk", Label: "Disk"}, disks...),
 			{Name: "name", Label: "Name", Hint: "Empty: the next free one of Volume1, Volume2 and so on.", Kind: "text"},
 			{Name: "keep", Label: "Keep the shared volume that is on the disk", Kind: "tick"},
-			{Name: "confirm", Label: "If the disk holds data that may be lost, type its name", Kind: "text"},
+			{Name: "confirm", Flag: "force", Label: "If the disk holds data that may be lost, type its name", Kind: "text"},
 		}, nil
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {

@@ -74,7 +74,7 @@ var setSignInPolicy = ui.Wizard{
 		}
 		return []ui.Field{
 			ui.Choose(ui.Field{Name: "second_factor", Label: "Who needs a second factor", Value: policy.SecondFactor}, roles...),
-			ui.DurationField(ui.Field{Name: "idle", Label: "Idle timeout of sessions", Hint: "0: no limit."}, policy.IdleMs),
+			ui.DurationField(ui.Field{Name: "idle", Flag: "idle-timeout", Label: "Idle timeout of sessions", Hint: "0: no limit."}, policy.IdleMs),
 		}, nil
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {

@@ -33,9 +33,9 @@ func roleFields(a ui.Request, grants []*apipb.GrantInfo) []ui.Field {
 			Kind: "heading", Label: "Roles by tag",
 			Hint: "One tag per line. A user who has no role for the whole cluster sees only the VMs with these tags.",
 		},
-		{Name: "reader_tags", Label: "Reader of the tags", Kind: "lines", Value: strings.Join(tags["reader"], "\n")},
-		{Name: "operator_tags", Label: "Operator of the tags", Kind: "lines", Value: strings.Join(tags["operator"], "\n")},
-		{Name: "admin_tags", Label: "Admin of the tags", Kind: "lines", Value: strings.Join(tags["admin"], "\n")},
+		{Name: "reader_tags", Flag: "also", Label: "Reader of the tags", Kind: "lines", Value: strings.Join(tags["reader"], "\n")},
+		{Name: "operator_tags", Flag: "also", Label: "Operator of the tags", Kind: "lines", Value: strings.Join(tags["operator"], "\n")},
+		{Name: "admin_tags", Flag: "also", Label: "Admin of the tags", Kind: "lines", Value: strings.Join(tags["admin"], "\n")},
 	}
 }
 

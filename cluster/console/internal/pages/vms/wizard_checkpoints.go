@@ -39,7 +39,7 @@ var newCheckpoint = vmForm{
 			free = fmt.Sprint("checkpoint-", n)
 		}
 		return []ui.Field{
-			{Name: "checkpoint", Label: "Name", Kind: "text", Must: true, Value: free},
+			{Name: "checkpoint", Flag: "name", Label: "Name", Kind: "text", Must: true, Value: free},
 			{Name: "memory", Label: "Keep its memory too", Kind: "tick"},
 			{Name: "freeze", Label: "Freeze its file systems", Hint: "This needs the guest agent.", Kind: "tick"},
 		}, nil

@@ -76,7 +76,8 @@ func newMachineSettings(a ui.Request, r *apipb.VmCreateRequest) (basic, advanced
 		textSetting(ui.Choose(ui.Field{Name: "volume", Label: "Volume"}, volumes...), storeIn(&r.Volume)),
 		rows.take("memory_mib", int64(4096)),
 		rows.take("cpus", int64(2)),
-		diskSizeSetting(ui.Field{Name: "disk", Label: "Disk", Hint: "The disk is thin provisioned.", Value: "40 GiB"}, storeIn(&r.DiskSize)),
+		diskSizeSetting(ui.Field{Name: "disk", Flag: "disk-size", Label: "Disk", Hint: "The disk is thin provisioned.", Value: "40 GiB"},
+			storeIn(&r.DiskSize)),
 		iso,
 		rows.take("drivers", nil),
 	}
@@ -154,12 +155,12 @@ func completeCreation(
 func cloudInitFields(in ui.Input) []ui.Field {
 	fields := advancedFields(
 		ui.Field{Kind: "heading", Label: "cloud-init", Hint: "Configures a cloud image at its first boot. Leave it empty for other guests."},
-		ui.Field{Name: "ssh-keys", Label: "Public SSH keys", Hint: "One on each line.", Kind: "lines"},
+		ui.Field{Name: "ssh-keys", Flag: "ssh-key", Label: "Public SSH keys", Hint: "One on each line.", Kind: "lines"},
 		ui.Field{Name: "hostname", Label: "Host name", Hint: "Empty: the name of the VM.", Kind: "text"},
 		ui.Field{Name: "address", Label: "Static address", Hint: "As in 192.0.2.10/24. Empty: DHCP.", Kind: "text"},
 		ui.Field{Name: "gateway", Label: "Gateway", Kind: "text"},
 		ui.Field{Name: "dns", Label: "DNS servers", Hint: "Separate them with commas.", Kind: "text"},
-		ui.Tick(ui.Field{Name: "with-user-data", Label: "Enter a #cloud-config on the next page"}, false),
+		ui.Tick(ui.Field{Name: "with-user-data", Flag: "cloud-init", Label: "Enter a #cloud-config on the next page"}, false),
 	)
 	if in.Ticked("with-user-data") {
 		fields = append(fields, ui.Field{Name: "user-data", Label: "#cloud-config", Kind: "secret-lines", Must: true})

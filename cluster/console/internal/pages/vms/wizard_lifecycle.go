@@ -61,7 +61,7 @@ var cloneVM = vmForm{
 			return nil, i18n.Fault("%s is not off: shut it down, or make a checkpoint and clone that", m.Name)
 		}
 		return slices.Concat([]ui.Field{
-			{Name: "new-name", Label: "Name of the new VM", Kind: "text", Must: true},
+			{Name: "new-name", Flag: "name", Label: "Name of the new VM", Kind: "text", Must: true},
 			ui.Choose(ui.Field{Name: "from-checkpoint", Label: "Copy from"}, sources...),
 			ui.Choose(ui.Field{Name: "volume", Label: "Volume"}, ui.OrDefault(a.T("that of the VM"), ui.VolumesOf(a)...)...),
 		}, protectFields(a.Page, false), cloudInitFields(in)), nil
@@ -88,7 +88,7 @@ var cloneVM = vmForm{
 var renameVM = vmForm{
 	title: "Rename", intro: "The VM must be off. Its directory is renamed too.", atOnce: true, leavesPage: true,
 	fields: func(_ ui.Request, _ ui.Input, m *vmDetails) ([]ui.Field, error) {
-		return []ui.Field{{Name: "new-name", Label: "New name", Kind: "text", Value: m.Name, Must: true}}, nil
+		return []ui.Field{{Name: "new-name", Flag: "name", Label: "New name", Kind: "text", Value: m.Name, Must: true}}, nil
 	},
 	prepare: func(_ ui.Request, in ui.Input, m *vmDetails) (ui.Plan, error) {
 		r := &apipb.VmRenameRequest{Name: m.Name, NewName: in.Get("new-name")}

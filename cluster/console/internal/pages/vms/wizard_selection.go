@@ -224,7 +224,7 @@ var tagSelectedVMs = selectionForm{
 	title: "Change tags", intro: "Tags select VMs for searches, backup schedules and the rights of users.", administrators: true,
 	fields: func(ui.Request) ([]ui.Field, error) {
 		return []ui.Field{
-			{Name: "add", Label: "Tags to add", Hint: "Separate them with commas.", Kind: "text"},
+			{Name: "add", Flag: "tag", Label: "Tags to add", Hint: "Separate them with commas.", Kind: "text"},
 			{Name: "remove", Label: "Tags to remove", Kind: "text"},
 		}, nil
 	},
