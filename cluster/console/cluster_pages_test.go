@@ -89,7 +89,8 @@ func TestTaskBar(t *testing.T) {
 func TestVMWhoseDisksAreCopied(t *testing.T) {
 	f := equippedFake()
 	f.moreTasks = ` tasks {id: 9 operation: "disk-copy" machine: "vWS08-DC01" state: "waiting"
-		reason: "give it with clusterctl backup unlock vWS08-DC01"} tasks {id: 10 operation: "attach" machine: "vWS08-FS01" state: "running"}`
+		reason: "give it with clusterctl backup unlock vWS08-DC01" coded_reason {code: "key-needed"}}
+		tasks {id: 10 operation: "attach" machine: "vWS08-FS01" state: "running"}`
 	c, s := serve(t, f)
 	anna := browser(t, c, s, "anna")
 	pageWith(t, anna, s.URL+tabPath("vWS08-DC01", ""), "Its disks are still being copied.")

@@ -32,6 +32,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/ui"
 	"quorate/internal/shell"
+	"quorate/internal/testkit/skip"
 )
 
 // The tests in this file run the commands that the console shows with the real clusterctl, in a shell, against the same fake
@@ -153,6 +154,7 @@ func (s loggedStream) Receive(request any) error {
 
 func buildClusterctl(t *testing.T) string {
 	t.Helper()
+	skip.IfShort(t)
 	path := filepath.Join(t.TempDir(), "clusterctl")
 	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", path, "quorate/cmd/clusterctl").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)

@@ -22,6 +22,7 @@ import (
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
+	"quorate/internal/testkit/skip"
 )
 
 // scramble reverses the English of every text that has a code.
@@ -65,6 +66,8 @@ func exampleOf(e *message.Entry, name string) message.Text {
 func isEvent(e *message.Entry) bool { return e.Kind != "" && e.Means == "" }
 
 func TestRussianPagesDoNotDependOnEnglishSentences(t *testing.T) {
+	skip.IfShort(t)
+	t.Parallel()
 	f := &fake{}
 	f.change(func(s *apipb.StatusResponse) {
 		s.Nodes[1].State = "down"

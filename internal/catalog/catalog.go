@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"unicode"
 
 	"quorate/internal/message"
@@ -84,8 +83,8 @@ func TextOf(v message.Value) message.Text {
 	return message.New(english, m)
 }
 
-// prose has the words of all sentences and commands, each between spaces.
-var prose = sync.OnceValue(func() string {
+// Prose returns the words of all sentences and commands in their order, each between spaces.
+func Prose() string {
 	var all strings.Builder
 	all.WriteString(" clusterctl ")
 	for _, code := range Codes() {
@@ -93,7 +92,4 @@ var prose = sync.OnceValue(func() string {
 		all.WriteString(strings.Join(words, " ") + " . ")
 	}
 	return all.String()
-})
-
-// HasWords reports whether a sentence or a command has these words, in this order.
-func HasWords(words string) bool { return strings.Contains(prose(), " "+words+" ") }
+}

@@ -3,6 +3,7 @@ package tagview
 import (
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 
@@ -85,6 +86,12 @@ func (v *View) redactValue(kind message.Type, text string) string {
 	return text
 }
 
+var prose = sync.OnceValue(catalog.Prose)
+
+// isOrdinary reports whether the cluster's own sentences have the words of a name. In a text without a code they are far more likely
+// to be words than a name, and to replace them would reveal the name.
+func isOrdinary(name string) bool { return strings.Contains(prose(), " "+name+" ") }
+
 // introducesName reports whether only a name can follow a text: it ends with a quotation mark, or with the directory of a volume.
 func (v *View) introducesName(text string) bool {
 	if directory, isPath := strings.CutSuffix(text, "/"); isPath {
@@ -93,8 +100,7 @@ func (v *View) introducesName(text string) bool {
 	return strings.HasSuffix(text, `"`)
 }
 
-// redactWords replaces names in a text without a code, such as a path or an error of QEMU. It leaves a name that the
-// cluster's own sentences have as words: there it is far more likely to be those words, and to replace them would reveal the name.
+// redactWords replaces names in a text without a code, such as a path or an error of QEMU.
 func (v *View) redactWords(text string) string {
 	var out strings.Builder
 	for inWord := false; text != ""; {
@@ -106,7 +112,7 @@ func (v *View) redactWords(text string) string {
 		if name != "" {
 			size = len(name)
 		}
-		if v.names.hidden[name] && (!catalog.HasWords(name) || v.introducesName(out.String())) {
+		if v.names.hidden[name] && (!isOrdinary(name) || v.introducesName(out.String())) {
 			out.WriteString(placeholder)
 		} else {
 			out.WriteString(text[:size])

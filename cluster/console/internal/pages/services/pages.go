@@ -11,6 +11,7 @@ import (
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
 	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // groups renders the list of groups that are not VMs.
@@ -51,7 +52,7 @@ type groupView struct {
 	Policy    *ui.Panel
 	Runs      bool
 	Places    []*apipb.NodeVerdict // the nodes on which the group could run, or why not
-	Notes     []string
+	Notes     []message.Text
 	Events    []*apipb.Event
 }
 
@@ -62,7 +63,8 @@ func group(a ui.Request) (err error) {
 	}
 	v := &groupView{Resources: resourcesPanel(a, g), Policy: groupPolicyPanel(a, g)}
 	if why, _ := a.Why(g.Name); why != nil { // the page is useful without it
-		v.Runs, v.Notes = g.State == "online", why.Notes
+		v.Runs = g.State == "online"
+		v.Notes = messagepb.Texts(why.CodedNotes, why.Notes)
 		v.Places = slices.DeleteFunc(append([]*apipb.NodeVerdict{{Node: why.Best, Why: why.Why, CodedWhy: why.CodedWhy}}, why.Nodes...),
 			func(n *apipb.NodeVerdict) bool { return n.Node == "" || n.Node == g.Owner && v.Runs })
 	}
