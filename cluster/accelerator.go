@@ -20,9 +20,6 @@ const acceleratorFormat = 16
 // NoteConfiguredTCG is the AcceleratorNote of a node whose configuration turns KVM off. Programs compare it: it must not change.
 const NoteConfiguredTCG = "the node is configured for TCG"
 
-// withoutKVM is the reason why a node gets only the VMs that no other node can run.
-const withoutKVM = "it has no KVM"
-
 func hasKVM(n *pb.Node) bool { return n.GetFacts().GetAccelerator() == "kvm" }
 
 // LacksKVM reports whether a node has reported that it has no KVM, while another node of the cluster has it.

@@ -181,7 +181,6 @@ func (d *Database) followControl(g *pb.Group) {
 	if ctl == nil {
 		return
 	}
-	const stopped = "the VM was stopped"
 	stops := g.Desire != pb.Desire_DESIRE_STARTED
 	switch ended := g.Status.GetEpoch() != g.Epoch || !hasProcess(g.Status.GetState()); {
 	case ended && !stops && ctl.Operation == opRestart:

@@ -42,9 +42,6 @@ const (
 	maxRuleTime    = 24 * time.Hour
 )
 
-// ruleForm is the syntax of a rule.
-const ruleForm = "NAME: when MACHINE processor|memory|pressure over|under N% for TIME move to CLASS"
-
 // ParseRules reads rules, one per line. It ignores empty lines and those that begin with #.
 func ParseRules(text string) ([]Rule, error) {
 	var out []Rule

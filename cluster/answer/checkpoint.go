@@ -57,7 +57,6 @@ func addCheckpointInfo(g *pb.Group, out *apipb.GroupInfo) {
 }
 
 func checkpointProblem(g *apipb.GroupInfo, add problemAdder) {
-	const means = "Checkpoints take space on the VM's volume and slow its disks down."
 	switch {
 	case g.MergeFault != "":
 		add(g.Name, catalog.CheckpointMergeStuck.With(g.Name, g.CodedMergeFault.Text(g.MergeFault)))

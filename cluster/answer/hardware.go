@@ -39,7 +39,6 @@ func hardwareProblems(groups []*apipb.GroupInfo, add problemAdder) {
 		if len(g.MissingDevices) == 0 {
 			continue
 		}
-		const means = "Without a generation ID, a revert or restore can damage Active Directory. Without a tablet, the mouse is hard to use."
 		if g.DevicesPending {
 			add(g.Name, catalog.WindowsDevicesPending.With(g.Name, message.ListOf(g.MissingDevices, " and no ")))
 		} else {

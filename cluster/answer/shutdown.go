@@ -59,7 +59,6 @@ func ShutdownPlan(p cluster.ShutdownPlan) *apipb.ShutdownPlanResponse {
 }
 
 func shutdownProblem(x *apipb.ShutdownInfo, add problemAdder) {
-	const remedy = "If the power is back: clusterctl cluster shutdown --cancel"
 	switch x.GetState() {
 	case "stopping":
 		add("", catalog.ClusterShuttingDown.With(reason(message.Plain(x.Why)), message.ListOf(x.Running, ", ")))

@@ -108,7 +108,7 @@ func (r *revival) Plan(ctx context.Context, to provision.Target) (provision.Plan
 		r.Discard = r.discardPresent
 	}
 	plan := provision.Plan{
-		Origin: message.Plain(r.entry.Entry.String()), Existing: r.From, IfShared: catalog.OwnIdentityAdvice.With(),
+		Origin: message.Plain(r.entry.String()), Existing: r.From, IfShared: catalog.OwnIdentityAdvice.With(),
 	}
 	settings, _, err := r.Settings()
 	if err != nil && to.Name == r.Name {

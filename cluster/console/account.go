@@ -89,7 +89,7 @@ func (c *Console) accountPage(a ui.Request) error {
 	v.Account, v.Fingerprint = own.Msg.Account, own.Msg.Fingerprint
 	v.HasPassword = hasPassword(own.Msg)
 	if a.Administers() {
-		v.Users, err = users.UsersWithSessions(a)
+		v.Users, err = users.WithSessions(a)
 	}
 	return err
 }

@@ -122,8 +122,8 @@ func usersPage(a ui.Request) (err error) {
 	return nil
 }
 
-// UsersWithSessions returns the names of all users who may have a session.
-func UsersWithSessions(a ui.Request) (users []string, err error) {
+// WithSessions returns the names of all users who may have a session.
+func WithSessions(a ui.Request) (users []string, err error) {
 	if !a.Status.Stale {
 		certified, err := certifiedUsers(a)
 		if err != nil {
