@@ -122,8 +122,7 @@ func (b *balancing) mayMove(g *pb.Group, to uint64) bool {
 	}
 	b.with.applyPolicy(g, set)
 	if set[at].Unfit == "" {
-		unfitText := b.unfit(g, to, LeaveLive)
-		set[at].Unfit, set[at].CodedUnfit = unfitText.String(), unfitText
+		set[at].SetUnfit(b.unfit(g, to, LeaveLive))
 	}
 	return set[at].Instead(&set[1-at], needOf(g))
 }
@@ -210,17 +209,13 @@ func (b *balancing) applyRule(r resources.Rule, g *pb.Group, value int64) {
 		switch {
 		case c.Unfit != "":
 		case !slices.Contains(b.s.Nodes[c.ID].Classes, r.Class):
-			unfitText := catalog.LacksClass.With(r.Class)
-			c.Unfit, c.CodedUnfit = unfitText.String(), unfitText
+			c.SetUnfit(catalog.LacksClass.With(r.Class))
 		case at < 0 || !b.hosts[at].Takes:
-			unfitText := catalog.LoadUnknown.With()
-			c.Unfit, c.CodedUnfit = unfitText.String(), unfitText
+			c.SetUnfit(catalog.LoadUnknown.With())
 		case b.hosts[at].With(takes) > ruleFills:
-			unfitText := catalog.LoadTooHigh.With()
-			c.Unfit, c.CodedUnfit = unfitText.String(), unfitText
+			c.SetUnfit(catalog.LoadTooHigh.With())
 		default:
-			unfitText := b.unfit(g, c.ID, LeaveLive)
-			c.Unfit, c.CodedUnfit = unfitText.String(), unfitText
+			c.SetUnfit(b.unfit(g, c.ID, LeaveLive))
 		}
 	}
 	if p := resources.Place(needOf(g), set); p.Node != 0 {

@@ -61,8 +61,7 @@ func excludeWithoutDiskVolumes(g *pb.Group, set []resources.Candidate) {
 	for _, name := range g.DiskVolumes {
 		for i := range set {
 			if c := &set[i]; c.Unfit == "" && !slices.Contains(c.Volumes, name) {
-				unfit := catalog.DoesNotReachVolume.With(name)
-				c.Unfit, c.CodedUnfit = unfit.String(), unfit
+				c.SetUnfit(catalog.DoesNotReachVolume.With(name))
 			}
 		}
 	}

@@ -48,6 +48,18 @@ type Leave struct {
 	CodedWhy message.Text
 }
 
+// takePlace sets the result of planner.place.
+func (l *Leave) takePlace(how string, to uint64, why message.Text) {
+	l.To = to
+	l.decide(how, why)
+}
+
+// decide sets how something leaves, with the reason.
+func (l *Leave) decide(how string, why message.Text) {
+	l.How = how
+	l.Why, l.CodedWhy = why.String(), why
+}
+
 // DrainPlan returns what a drain would do now with everything on a node, in order: VMs, then
 // volumes, then the address of the cluster.
 func DrainPlan(s *pb.State, node uint64, now time.Time) []Leave {
@@ -86,9 +98,7 @@ func drainPlan(s *pb.State, h *Holdings, node uint64, groups []*pb.Group, wallMS
 	if g := s.Groups[ClusterGroup]; g != nil && g.Owner == node {
 		l := Leave{Name: g.Name, Kind: kindAddress, How: LeaveHands, To: addressElsewhere(s, g, node)}
 		if l.To == 0 {
-			why := catalog.NoOtherNodeForAddress.With(g.Address)
-			l.How = LeaveNot
-			l.Why, l.CodedWhy = why.String(), why
+			l.decide(LeaveNot, catalog.NoOtherNodeForAddress.With(g.Address))
 		}
 		out = append(out, l)
 	}
@@ -149,78 +159,50 @@ func (p *planner) leave(g *pb.Group) Leave {
 	current := g.Status.GetEpoch() == g.Epoch && g.Status.GetNode() == g.Owner
 	switch owner := p.s.Nodes[g.Owner]; {
 	case shuttingDown(p.s) && mayHaveProcess(g):
-		why := catalog.BecauseShutDown.With()
-		l.How = LeaveWaits
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveWaits, catalog.BecauseShutDown.With())
 	case shuttingDown(p.s):
-		why := catalog.BecauseShutDown.With()
-		l.How = LeaveStays
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveStays, catalog.BecauseShutDown.With())
 	case owner.GetState() != pb.NodeState_NODE_STATE_UP && !isStopped(g):
-		why := catalog.OwnerDownTakenOver.With(nodeNamed(p.s, g.Owner))
-		l.How = LeaveWaits
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveWaits, catalog.OwnerDownTakenOver.With(nodeNamed(p.s, g.Owner)))
 	case g.Migration != nil:
-		why := catalog.BeingMoved.With()
-		l.How = LeaveWaits
 		l.To = g.Migration.To
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveWaits, catalog.BeingMoved.With())
 	case g.Saving != nil || g.Saved.GetTo() != 0:
-		why := catalog.BeingSaved.With()
-		l.How = LeaveWaits
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveWaits, catalog.BeingSaved.With())
 	case g.Control != nil && !g.Control.Paused:
-		why := catalog.ControlInProgress.With(controlState(g.Control))
-		l.How = LeaveWaits
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveWaits, catalog.ControlInProgress.With(controlState(g.Control)))
 	case activeStorageMove(g) != nil:
-		why := catalog.FilesBeingMoved.With(storageMoveHint(p.s, g))
-		l.How = LeaveWaits
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveWaits, catalog.FilesBeingMoved.With(storageMoveHint(p.s, g)))
 	case g.Checkpoints.GetRequest() != nil, isStopped(g) && checkpointsBusy(g):
-		why := catalog.CheckpointsBeingChanged.With()
-		l.How = LeaveWaits
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveWaits, catalog.CheckpointsBeingChanged.With())
 	case isStopped(g):
-		l.How, l.To, l.Why = p.place(g, LeaveOff)
+		l.takePlace(p.place(g, LeaveOff))
 		if l.How == LeaveNot {
 			l.How = LeaveStays
 		}
 	case g.Desire != pb.Desire_DESIRE_STARTED:
-		why := catalog.BeingStopped.With()
-		l.How = LeaveWaits
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveWaits, catalog.BeingStopped.With())
 	case g.Saved != nil && !drained(owner):
-		why := catalog.ContinuingFromSavedState.With()
-		l.How = LeaveWaits
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveWaits, catalog.ContinuingFromSavedState.With())
 	case current && (state == pb.GroupState_GROUP_STATE_OFFLINE || state == pb.GroupState_GROUP_STATE_FAILED):
-		l.How, l.To, l.Why = p.place(g, LeaveStart)
+		l.takePlace(p.place(g, LeaveStart))
 	case current && state == pb.GroupState_GROUP_STATE_ONLINE && filling(g):
-		why := catalog.DisksBeingCopied.With()
-		l.How = LeaveWaits
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveWaits, catalog.DisksBeingCopied.With())
 	case current && state == pb.GroupState_GROUP_STATE_ONLINE:
-		l.How, l.To, l.Why = p.place(g, LeaveLive)
+		l.takePlace(p.place(g, LeaveLive))
 		if first := p.with.waitsForMove(g, l.To); l.How == LeaveLive && first != "" {
-			why := catalog.FollowsVM.With(first)
-			l.How = LeaveWaits
-			l.Why, l.CodedWhy = why.String(), why
+			l.decide(LeaveWaits, catalog.FollowsVM.With(first))
 		}
 	case current && state == pb.GroupState_GROUP_STATE_PAUSED:
-		why := catalog.PausedBecause.With(withReason(g.Status.CodedDetail.Text(g.Status.Detail)))
-		l.How = LeaveNot
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveNot, catalog.PausedBecause.With(withReason(g.Status.CodedDetail.Text(g.Status.Detail))))
 	default:
-		why := catalog.InState.With(GroupStateOf(state))
-		l.How = LeaveWaits
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveWaits, catalog.InState.With(GroupStateOf(state)))
 	}
 	return l
 }
 
 // place chooses the node for a VM. A node to which the VM's migration has failed is the last choice.
-func (p *planner) place(g *pb.Group, how string) (as string, to uint64, why string) {
+func (p *planner) place(g *pb.Group, how string) (as string, to uint64, why message.Text) {
 	need := needOf(g)
 	set := slices.Clone(p.nodes)
 	if how != LeaveOff {
@@ -231,8 +213,7 @@ func (p *planner) place(g *pb.Group, how string) (as string, to uint64, why stri
 	}
 	for i := range set {
 		if set[i].Unfit == "" {
-			unfitText := p.unfit(g, set[i].ID, how)
-			set[i].Unfit, set[i].CodedUnfit = unfitText.String(), unfitText
+			set[i].SetUnfit(p.unfit(g, set[i].ID, how))
 		}
 	}
 	best := resources.Place(need, set)
@@ -243,11 +224,11 @@ func (p *planner) place(g *pb.Group, how string) (as string, to uint64, why stri
 		}
 	}
 	if best.Node == 0 {
-		return LeaveNot, 0, best.Explain()
+		return LeaveNot, 0, best.CodedExplain()
 	}
 	p.take(best.Node, need)
 	p.with.now[g.Name] = best.Node
-	return how, best.Node, ""
+	return how, best.Node, message.Text{}
 }
 
 // unfit returns why a node cannot have a VM that leaves its owner in this way, or an empty
@@ -294,19 +275,13 @@ func leaveVolume(s *pb.State, v *pb.Volume, have map[uint64]int) Leave {
 	l := Leave{Name: v.Name, Kind: kindVolume, How: LeaveHands}
 	switch {
 	case v.MoveTo != 0:
-		why := catalog.CoordinatorBeingMoved.With()
-		l.How = LeaveWaits
 		l.To = v.MoveTo
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveWaits, catalog.CoordinatorBeingMoved.With())
 	case wantsClosed(v):
-		why := catalog.BeingClosed.With()
-		l.How = LeaveWaits
-		l.Why, l.CodedWhy = why.String(), why
+		l.decide(LeaveWaits, catalog.BeingClosed.With())
 	default:
 		if l.To = nextCoordinator(s, v, have, 0, v.Coordinator); l.To == 0 {
-			why := catalog.NoOtherNodeReachesIt.With()
-			l.How = LeaveNot
-			l.Why, l.CodedWhy = why.String(), why
+			l.decide(LeaveNot, catalog.NoOtherNodeReachesIt.With())
 		}
 	}
 	return l

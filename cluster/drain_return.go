@@ -80,8 +80,7 @@ func (p *planner) failbackCommand(in Input, g *pb.Group, n *pb.Node) (cmd *pb.Co
 	}
 	set := slices.DeleteFunc(slices.Clone(p.nodes), func(c resources.Candidate) bool { return c.ID != n.Id })
 	if set[0].Unfit == "" {
-		unfitText := p.unfit(g, n.Id, how)
-		set[0].Unfit, set[0].CodedUnfit = unfitText.String(), unfitText
+		set[0].SetUnfit(p.unfit(g, n.Id, how))
 	}
 	need := needOf(g)
 	if how == LeaveOff {

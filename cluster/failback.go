@@ -105,8 +105,7 @@ func (p *planner) tryReserve(g *pb.Group, node uint64) bool {
 		return false
 	}
 	if set[0].Unfit == "" {
-		unfitText := p.unfit(g, node, LeaveLive)
-		set[0].Unfit, set[0].CodedUnfit = unfitText.String(), unfitText
+		set[0].SetUnfit(p.unfit(g, node, LeaveLive))
 	}
 	p.with.addFollowers(p.with.relations(g.Name), g, &set[0])
 	to := resources.Place(needOf(g), set)

@@ -28,7 +28,7 @@ func CheckGrowth(s *pb.State, name string, memoryMiB uint64, cpus uint32) error 
 	owner := slices.DeleteFunc(Candidates(s), func(c resources.Candidate) bool { return c.ID != g.Owner })
 	for i := range owner {
 		owner[i].Up = true
-		owner[i].Unfit, owner[i].CodedUnfit = "", message.Text{} // the VM already runs there
+		owner[i].SetUnfit(message.Text{}) // the VM already runs there
 	}
 	if p := resources.Place(more, owner); p.Node == 0 && len(p.Rejected) > 0 {
 		return catalog.CannotGrowOnNode.Err(name, p.Rejected[0].Node, p.Rejected[0].CodedWhy.Or(p.Rejected[0].Why))

@@ -36,12 +36,10 @@ func (c *Controller) reassignGroups(in Input) []*pb.Command {
 		set := slices.Clone(candidates)
 		for i := range set {
 			if set[i].ID == g.Owner && set[i].Up && !startPending(g) {
-				unfit := catalog.FailedThere.With()
-				set[i].Unfit, set[i].CodedUnfit = unfit.String(), unfit
+				set[i].SetUnfit(catalog.FailedThere.With())
 			}
 			if g.Type == TypeCluster && set[i].Unfit == "" {
-				unfit := addressUnfit(in.State, g, set[i].ID)
-				set[i].Unfit, set[i].CodedUnfit = unfit.String(), unfit
+				set[i].SetUnfit(addressUnfit(in.State, g, set[i].ID))
 			}
 		}
 		need := needNow(g)
@@ -113,7 +111,7 @@ func (p placing) withDevices(g *pb.Group, set []resources.Candidate) []resources
 	out := slices.Clone(set)
 	for i := range out {
 		if out[i].Unfit == "" {
-			out[i].Unfit, out[i].CodedUnfit = DevicesLacking(p.s, g, p.s.Nodes[out[i].ID]), message.Text{}
+			out[i].SetUnfit(CodedDevicesLacking(p.s, g, p.s.Nodes[out[i].ID]))
 		}
 	}
 	return out
@@ -178,7 +176,7 @@ func candidatesOf(s *pb.State, h *Holdings) []resources.Candidate {
 		if draining(n) {
 			unfit = catalog.NodeBeingDrained.With()
 		}
-		cand.Unfit, cand.CodedUnfit = unfit.String(), unfit
+		cand.SetUnfit(unfit)
 		if quarantined(n) {
 			last := catalog.IsQuarantined.With()
 			cand.Last, cand.CodedLast = last.String(), last

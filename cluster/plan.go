@@ -199,8 +199,7 @@ func ExplainGroup(s *pb.State, g *pb.Group, now time.Time) resources.Placement {
 			set[i].Give(needOf(g))
 		}
 		if set[i].Unfit == "" && g.Type == TypeCluster {
-			unfit := addressUnfit(s, g, set[i].ID)
-			set[i].Unfit, set[i].CodedUnfit = unfit.String(), unfit
+			set[i].SetUnfit(addressUnfit(s, g, set[i].ID))
 		}
 	}
 	return (placing{s: s, wallMS: now.UnixMilli()}).placed(g, needOf(g), set)

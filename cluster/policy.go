@@ -218,8 +218,7 @@ func (p placing) applyPolicy(g *pb.Group, set []resources.Candidate) {
 	if len(g.Resources) > 0 {
 		for i := range set {
 			if set[i].Up && set[i].Unfit == "" {
-				unfit := roleLacks(p.s, g, set[i].ID)
-				set[i].Unfit, set[i].CodedUnfit = unfit.String(), unfit
+				set[i].SetUnfit(roleLacks(p.s, g, set[i].ID))
 			}
 		}
 	}
@@ -230,8 +229,7 @@ func (p placing) applyPolicy(g *pb.Group, set []resources.Candidate) {
 	for i := range set {
 		c := &set[i]
 		if c.Unfit == "" {
-			unfit := p.barsBy(rules, g, c.ID)
-			c.Unfit, c.CodedUnfit = unfit.String(), unfit
+			c.SetUnfit(p.barsBy(rules, g, c.ID))
 		}
 		c.Rank = slices.Index(g.Policy.GetPreferred(), c.ID) + 1
 		c.Failed = p.failedAt(g, c.ID)

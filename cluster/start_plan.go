@@ -120,8 +120,7 @@ func PlaceStart(s *pb.State, g *pb.Group, wish StartWish, now time.Time) (StartP
 	p := newPlanner(s, HoldingsOf(s), now.UnixMilli())
 	for i := range p.nodes {
 		if c := &p.nodes[i]; c.Unfit == "" {
-			unfit := startUnfit(s, g, c.ID, wish)
-			c.Unfit, c.CodedUnfit = unfit.String(), unfit
+			c.SetUnfit(startUnfit(s, g, c.ID, wish))
 		}
 	}
 	need := needOf(g)

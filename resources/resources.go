@@ -57,6 +57,9 @@ type Candidate struct {
 	CodedUnfit message.Text
 }
 
+// SetUnfit sets Unfit with its code. An empty text makes the node fit.
+func (c *Candidate) SetUnfit(why message.Text) { c.Unfit, c.CodedUnfit = why.String(), why }
+
 // Rejection is why a node was not chosen.
 type Rejection struct {
 	Node string

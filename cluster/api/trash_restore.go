@@ -213,8 +213,7 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 		return catalog.FileBackNotAdded.Err(to, err, place.Name)
 	}
 	if len(res.Waits) > 0 {
-		t.out.Warnings, t.out.CodedWarnings = messagepb.SplitAll(append(messagepb.Texts(t.out.CodedWarnings, t.out.Warnings),
-			catalog.DiskAtNextStart.With()))
+		t.addWarnings(catalog.DiskAtNextStart.With())
 	}
 	if err := bin.Delete(t.entry.ID); err != nil && !errors.Is(err, trash.ErrNoEntry) {
 		return err
@@ -243,6 +242,10 @@ func freeDiskName(place vm.Place, dir, old string) string {
 }
 
 func (t trashRestore) warn(what message.Text, err error) {
-	t.out.Warnings, t.out.CodedWarnings = messagepb.SplitAll(append(messagepb.Texts(t.out.CodedWarnings, t.out.Warnings),
-		catalog.WithCause.With(what, provision.Message(err))))
+	t.addWarnings(catalog.WithCause.With(what, provision.Message(err)))
+}
+
+func (t trashRestore) addWarnings(texts ...message.Text) {
+	all := append(messagepb.Texts(t.out.CodedWarnings, t.out.Warnings), texts...)
+	t.out.Warnings, t.out.CodedWarnings = messagepb.SplitAll(all)
 }

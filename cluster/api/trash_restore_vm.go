@@ -20,7 +20,6 @@ import (
 	"quorate/cluster/names"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
-	"quorate/internal/message/messagepb"
 	"quorate/internal/provision"
 	"quorate/internal/rpcerr"
 	"quorate/internal/trash"
@@ -178,18 +177,15 @@ func (t trashRestore) report(r vm.Revival, result provision.Result) {
 	if result.Leftover != nil {
 		t.warn(catalog.ReplacedDisksRemain.With(), result.Leftover)
 	}
-	t.out.Warnings, t.out.CodedWarnings = messagepb.SplitAll(append(messagepb.Texts(t.out.CodedWarnings, t.out.Warnings),
-		message.Plains(r.Warnings(t.entry.Time))...))
+	t.addWarnings(message.Plains(r.Warnings(t.entry.Time))...)
 	if t.out.NewIdentity && len(member.PlaceOf(r.Folder).Networks) > 0 {
-		t.out.Warnings, t.out.CodedWarnings = messagepb.SplitAll(append(messagepb.Texts(t.out.CodedWarnings, t.out.Warnings),
-			catalog.CopyHasSameAddresses.With()))
+		t.addWarnings(catalog.CopyHasSameAddresses.With())
 	}
 	if result.NotAdded != nil {
 		t.warn(catalog.NotHighlyAvailableUntil.With(t.out.Name), result.NotAdded)
 	}
 	if result.NotHeld != nil {
-		t.out.Warnings, t.out.CodedWarnings = messagepb.SplitAll(append(messagepb.Texts(t.out.CodedWarnings, t.out.Warnings),
-			message.OfError(result.NotHeld)))
+		t.addWarnings(message.OfError(result.NotHeld))
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"quorate/cluster/member"
 	"quorate/internal/durable"
 	"quorate/internal/message"
-	"quorate/internal/message/messagepb"
 	"quorate/internal/trash"
 	"quorate/resources/vm"
 )
@@ -57,7 +56,7 @@ func (t trashRestore) retag(ctx context.Context, r vm.Revival) error {
 	}
 	tags, warning := t.currentTags(ctx, r, settings.Tags)
 	if !warning.IsZero() {
-		t.out.Warnings, t.out.CodedWarnings = messagepb.SplitAll(append(messagepb.Texts(t.out.CodedWarnings, t.out.Warnings), warning))
+		t.addWarnings(warning)
 	}
 	if slices.Equal(tags, settings.Tags) {
 		return nil

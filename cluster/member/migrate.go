@@ -46,15 +46,13 @@ func (m *Member) MoveTarget(name, node string) (to, from uint64, err error) {
 	candidates := cluster.Candidates(s)
 	for i := range candidates {
 		if candidates[i].ID == g.Owner {
-			unfit := catalog.AlreadyThere.With()
-			candidates[i].Unfit, candidates[i].CodedUnfit = unfit.String(), unfit
+			candidates[i].SetUnfit(catalog.AlreadyThere.With())
 		} else if candidates[i].Unfit != "" {
 			continue
 		} else if lacks := cluster.CannotRun(g, s.Nodes[candidates[i].ID]); lacks != "" {
-			unfit := catalog.VMCPUModelLacking.With(g.Status.CpuModel, lacks)
-			candidates[i].Unfit, candidates[i].CodedUnfit = unfit.String(), unfit
+			candidates[i].SetUnfit(catalog.VMCPUModelLacking.With(g.Status.CpuModel, lacks))
 		} else {
-			candidates[i].Unfit, candidates[i].CodedUnfit = cluster.DevicesLacking(s, g, s.Nodes[candidates[i].ID]), message.Text{}
+			candidates[i].SetUnfit(cluster.CodedDevicesLacking(s, g, s.Nodes[candidates[i].ID]))
 		}
 	}
 	cluster.Wish(s, g, candidates, time.Now())

@@ -122,7 +122,7 @@ func (m *Member) Settle(ctx context.Context, name string) error {
 		why = append(why, bad...)
 		i := slices.IndexFunc(candidates, func(c resources.Candidate) bool { return c.ID == id })
 		if i >= 0 {
-			candidates[i].Unfit, candidates[i].CodedUnfit = strings.Join(bad, "; "), message.Text{}
+			candidates[i].SetUnfit(message.Plain(strings.Join(bad, "; ")))
 		}
 		p := resources.Place(cluster.NeedOf(g), candidates)
 		if id = p.Node; id == 0 {

@@ -15,7 +15,7 @@ var (
 	UserSignedOutAccessFiles = event("user-signed-out.access-files", info,
 		"{revoked} of the access files of {user} stopped working on request")
 	SignInPolicySet = event("sign-in-policy-set", info,
-		"the lowest role that needs a second factor is now {user_role_word:word}, and the idle timeout of sessions is {idle_timeout}")
+		"the lowest role that needs a second factor is now {role:word}, and the idle timeout of sessions is {idle_timeout}")
 	AuthorityAdded       = event("authority-added", info, "a new certificate authority is trusted beside the previous one")
 	AuthorityReplaced    = event("authority-replaced", info, "certificates from the previous CA are no longer valid")
 	AdministratorRenewed = event("administrator-renewed", info,
@@ -31,7 +31,7 @@ var (
 	UserSignedOut = event("user-signed-out", info,
 		"the sessions and access files of {user} were ended, because {reason}")
 	DirectoryUnreachable = event("directory-unreachable", warning,
-		"the directory {directory} cannot confirm its users, who will be signed out in {minutes} minutes unless it recovers: {one_line}")
+		"the directory {directory} cannot confirm its users, who will be signed out in {minutes} minutes unless it recovers: {reason}")
 	SignInFailed = event("sign-in-failed", warning, "{text}")
 )
 
@@ -123,12 +123,12 @@ var (
 		"your role needs a second factor: sign in to the web console while the cluster has quorum, and set one up")
 	DirectoryWithCause    = phrase("directory-with-cause", "directory {directory}: {cause}")
 	DirectoryGroupInvalid = refusalOf("group", "directory-group-invalid",
-		"{typed} cannot be a group: give its name or its ID, in at most {max_group_name} bytes")
+		"{given} cannot be a group: give its name or its ID, in at most {max_group_name} bytes")
 	DirectoryGroupAmbiguous = refusalOf("group", "directory-group-ambiguous",
-		"{count} groups named {typed:q} have a role: give the ID that `{action}` shows",
+		"{count} groups named {given:q} have a role: give the ID that `{action}` shows",
 		"directory list")
 	DirectoryGroupWithoutRole = refusalOf("group", "directory-group-without-role",
-		"no group {typed:q} has a role: see `{action}`",
+		"no group {given:q} has a role: see `{action}`",
 		"directory list")
 	GroupsOnlyAtSignIn = phrase("groups-only-at-sign-in",
 		"{directory} uses OpenID Connect, which reveals a user's groups only at a sign-in")
@@ -148,7 +148,7 @@ var (
 		"nothing to change: give the role that needs a second factor, or an idle timeout")
 	SessionsOfOthers = phrase("sessions-of-others",
 		"only an administrator of the cluster can see or end the sessions of other users: leave out the name")
-	NoSuchUser          = phrase("no-such-user", "there is no user {typed}: see `{action}`", "user list")
+	NoSuchUser          = phrase("no-such-user", "there is no user {given}: see `{action}`", "user list")
 	RevocationNeedsRoot = phrase("revocation-needs-root",
 		"only root on a node can revoke another user's access file from `{action}`: run this command there",
 		"user add")
@@ -156,11 +156,11 @@ var (
 		"nothing to end: give IDs from `{action}`, or --all",
 		"user sessions")
 	SessionIDTooShort = phrase("session-id-too-short",
-		"{typed:q} is too short for an ID: give at least its first {min_session_id} digits")
+		"{given:q} is too short for an ID: give at least its first {min_session_id} digits")
 	NoSuchSession = phrase("no-such-session",
-		"{user} has no session or access file {typed}: see `{action}`",
+		"{user} has no session or access file {given}: see `{action}`",
 		"user sessions")
-	SessionIDAmbiguous = phrase("session-id-ambiguous", "{count} IDs begin with {typed:q}: give more digits")
+	SessionIDAmbiguous = phrase("session-id-ambiguous", "{count} IDs begin with {given:q}: give more digits")
 	ConsoleOff         = phrase("console-off",
 		"the web console of {node} is off: set `listen` under `console` in its clusterd.yaml, or use another node")
 	OwnAddressUnknown    = phrase("own-address-unknown", "this node does not know its address yet: try again")
@@ -188,7 +188,7 @@ var (
 	LimitNegative           = phrase("limit-negative", "a limit of {min} is negative: use 0 for no limit")
 	DirectoryUnfitForVolume = refusalOf("directory", "directory-unfit-for-volume", "{dir} cannot be a volume: {cause}")
 	DirectoryHasFiles       = refusalOf("directory", "directory-has-files",
-		"{clean} has files, which VMs could read once it is a volume: run this command as root on a node")
+		"{directory} has files, which VMs could read once it is a volume: run this command as root on a node")
 	TooManyStreamsOfUser = phrase("too-many-streams-of-user",
 		"you have {per_user} {kind} open on one node, the limit for a user: end one of them")
 	CertificateExpired = phrase("certificate-expired",
@@ -199,9 +199,9 @@ var (
 		"{user} would have no role: give one of reader, operator and admin")
 	RenewalTooEarly     = phrase("renewal-too-early", "the certificate of {user} can be renewed from {time} on")
 	QuotaLimitsPriority = refusalOf("priority", "quota-limits-priority",
-		"{vm} cannot have the priority {priority:word}, because the quota of the tag {tag:q} allows at most {priority2:word}: "+
+		"{vm} cannot have the priority {priority:word}, because the quota of the tag {tag:q} allows at most {limit:word}: "+
 			"use `{action}`, or ask an administrator of the cluster",
-		"group set {vm:sh} --priority {priority2:word}")
+		"group set {vm:sh} --priority {limit:word}")
 	QuotaReleaseFailed = phrase("quota-release-failed", "release reservations of quotas: {cause}")
 	QuotaExceeded      = phrase("quota-exceeded",
 		"{vm} needs {needed} more of the quota for {what} of the tag {tag:q}, which is {limit}, and {used} of that are in use: "+
@@ -333,15 +333,15 @@ var (
 		"vm list")
 	NeedsRoleForTag = phrase("needs-role-for-tag",
 		"this needs the role {role:word} for a tag of {vm:q}: ask an administrator of the cluster")
-	NameInUse                 = refusalOf("name", "name-in-use", "the name {typed:q} is in use: choose another")
+	NameInUse                 = refusalOf("name", "name-in-use", "the name {given:q} is in use: choose another")
 	DiskImageNeedsClusterRole = phrase("disk-image-needs-cluster-role",
 		"a disk image needs a role for the whole cluster: install from an ISO image, or clone a template that has your tag")
 	AddingExistingFile = phrase("adding-existing-file", "adding an existing file as a disk")
 	ChangingTag        = phrase("changing-tag", "adding or removing the tag {tag:q}")
 	VMNeedsOwnTag      = refusalOf("tag", "vm-needs-own-tag",
-		"the VM must have a tag for which you are an administrator: {administered_among}")
+		"the VM must have a tag for which you are an administrator: {tags}")
 	NotAnUploadedISO = refusalOf("iso", "not-an-uploaded-iso",
-		"{named:q} is not an uploaded ISO image: see `{action}`",
+		"{given:q} is not an uploaded ISO image: see `{action}`",
 		"media list")
 	SerialOutputNeedsOperator = phrase("serial-output-needs-operator",
 		"the output of the serial console of {vm:q} needs the role operator: ask an administrator of the cluster")
@@ -356,9 +356,9 @@ var (
 	UUIDOfDeletedVM = phrase("uuid-of-deleted-vm",
 		"{vm} has the UUID of a deleted VM of other users: give it its own with `{action}`, or ask an administrator of the cluster",
 		"vm add {vm:sh} --new-identity")
-	NoVisibleTrashEntry        = phrase("no-visible-trash-entry", "the trash has no entry {named:q}: see `{action}`", "trash list")
+	NoVisibleTrashEntry        = phrase("no-visible-trash-entry", "the trash has no entry {given:q}: see `{action}`", "trash list")
 	VisibleTrashEntryAmbiguous = phrase("visible-trash-entry-ambiguous",
-		"the trash has several entries for {named:q}: name one by its ID, from `{action}`",
+		"the trash has several entries for {given:q}: name one by its ID, from `{action}`",
 		"trash list")
 	RolesChanged = phrase("roles-changed",
 		"the roles of {user} have changed: repeat the command, or ask an administrator of the cluster")
@@ -368,7 +368,7 @@ var (
 	NounVcpus                = phrase("noun-vcpus", "vCPUs")
 	NounDiskSpace            = phrase("noun-disk-space", "disk space")
 	AccountUnconfirmed       = phrase("account-unconfirmed", "the directory could not confirm the account for too long")
-	NodeNameWithCause        = phrase("node-name-with-cause", "{node}: {first}")
+	NodeNameWithCause        = phrase("node-name-with-cause", "{node}: {cause}")
 	UserGoneFromDirectory    = phrase("user-gone-from-directory", "the directory no longer has the user")
 	UserAmbiguousInDirectory = phrase("user-ambiguous-in-directory", "several entries of the directory have the user's name")
 	ExpiryUnknown            = phrase("expiry-unknown", "the directory does not say when the account expires")

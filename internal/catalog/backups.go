@@ -132,7 +132,7 @@ var (
 	AttachNeedsSpace = phrase("attach-needs-space",
 		"the VM's volume needs space for what the guest writes to the disks: {cause}")
 	PointOfRenamedVM = refusalOf("as", "point-of-renamed-vm",
-		"the restore point {id} belongs to the VM that is now named {name:vm}, not to the current {typed:vm}: use that name, or "+
+		"the restore point {id} belongs to the VM that is now named {name:vm}, not to the current {given:vm}: use that name, or "+
 			"restore with --as NAME")
 	PointOfNamesake = refusalOf("as", "point-of-namesake",
 		"the restore point {id} belongs to another VM that was named {vm} (UUID {uuid}, not {present}): restore it with --as "+
@@ -208,7 +208,7 @@ var (
 	ScheduleTagAndAll = refusalOf("tag", "schedule-tag-and-all", "use either --tag or --all")
 	ScheduleTagEmpty  = refusalOf("tag", "schedule-tag-empty", "a tag is empty: name it, as in --tag shop")
 	TimeZoneInvalid   = refusalOf("zone", "time-zone-invalid",
-		"{typed:q} is not a time zone: write it as in Europe/Berlin or UTC (`timedatectl list-timezones` has all)")
+		"{given:q} is not a time zone: write it as in Europe/Berlin or UTC (`timedatectl list-timezones` has all)")
 	BackupsAtOnceRange = refusalOf("at-once", "backups-at-once-range",
 		"a node backs up 1 to {max_backups_at_once} VMs at once, not {at_once}")
 	HoldTooLong = refusalOf("hold", "hold-too-long",
@@ -216,7 +216,7 @@ var (
 	PrivateKeyGiven = refusalOf("encrypt-to", "private-key-given",
 		"that is a private key, which no node needs: give the public key, which begins with age1")
 	BucketAsTarget = refusalOf("archive", "bucket-as-target",
-		"a bucket only archives the restore points of a target: add a directory or a share, with --archive {typed}")
+		"a bucket only archives the restore points of a target: add a directory or a share, with --archive {given}")
 	TargetSchemeUnsupported = phrase("target-scheme-unsupported",
 		"a target is a directory or nfs://SERVER/PATH: mount other shares at the same path on every node, and name that path")
 	TargetNotAbsolute = phrase("target-not-absolute",
@@ -309,7 +309,7 @@ var (
 	BeingStarted            = phrase("being-started", "it is being started")
 	AttemptHasEnded         = phrase("attempt-has-ended", "the attempt has ended")
 	BackupSummary           = phrase("backup-summary",
-		"backups of the last day: {made} made, {verified} verified, {failed} failed; VMs without a recent restore point: {unprotected}")
+		"backups of the last day: {done} made, {verified} verified, {failed} failed; VMs without a recent restore point: {unprotected}")
 	StaleCopy = phrase("stale-copy",
 		"it belongs to the cluster {peer} now, and the copy here is stale: back it up there")
 	UnscheduledAtSite = phrase("unscheduled-at-site",

@@ -15,7 +15,7 @@ var (
 		"{vm} was reverted to the checkpoint {checkpoint}: the data written since then is discarded")
 	CheckpointFailedStaysOff = event("checkpoint-failed.stays-off", warning,
 		"{vm} stays off after it was reverted to the checkpoint {checkpoint}: {cause}")
-	CheckpointMade        = event("checkpoint-made", info, "the checkpoint {checkpoint} of {vm} is made{with}")
+	CheckpointMade        = event("checkpoint-made", info, "the checkpoint {checkpoint} of {vm} is made{details}")
 	CheckpointMerged      = event("checkpoint-merged", info, "the deleted checkpoint {checkpoint} of {vm} is merged")
 	CheckpointFailedMerge = event("checkpoint-failed.merge", warning,
 		"deleted checkpoints of {vm} cannot be merged, which is retried every minute: {fault}")
@@ -57,7 +57,7 @@ var (
 	GuestNotFreezable      = phrase("guest-not-freezable", "its guest cannot be frozen")
 	FreezeFailed           = refusalOf("freeze", "freeze-failed", "{cause}: check its guest agent, or leave out --freeze")
 	CheckpointIndexDamaged = phrase("checkpoint-index-damaged",
-		"{join} is damaged: remove it if `{action}` shows the checkpoints, and the cluster writes it again: {cause}",
+		"{path} is damaged: remove it if `{action}` shows the checkpoints, and the cluster writes it again: {cause}",
 		"checkpoint list")
 	DiskChangesPending = phrase("disk-changes-pending",
 		"the VM has disk changes pending for its next start: stop it and start it first")

@@ -3,7 +3,7 @@ package catalog
 // Events about the cluster as a whole.
 var (
 	NotifyAdded   = event("notify-added", info, "{target} gets notifications from now on")
-	NotifyRemoved = event("notify-removed", info, "{notify} gets no more notifications")
+	NotifyRemoved = event("notify-removed", info, "{target} gets no more notifications")
 	NotifyFailed  = event("notify-failed", warning,
 		"notifications do not reach {target}, and are sent again until they do: {now}")
 	NotifyRestored  = event("notify-restored", info, "notifications reach {target} again")
@@ -21,8 +21,8 @@ var (
 		"notify remove")
 	ReplicaWithoutDatabase = phrase("replica-without-database", "this replica has not received the database yet")
 	StaleTerm              = phrase("stale-term",
-		"the command is from the leader of term {term}, but the current term is {term2}")
-	StaleEpoch           = phrase("stale-epoch", "{what} is at epoch {have}, but the command is from epoch {want}")
+		"the command is from the leader of term {term}, but the current term is {current_term}")
+	StaleEpoch           = phrase("stale-epoch", "{what} is at epoch {epoch}, but the command is from epoch {given_epoch}")
 	FormatNeverReleased  = phrase("format-never-released", "no release had this format: create the cluster again")
 	UpgradeThisNode      = phrase("upgrade-this-node", "upgrade this node")
 	FormatAlreadyReached = phrase("format-already-reached", "the database already has format {from}")
@@ -38,9 +38,9 @@ var (
 	ResourceNameTooLong = refusalOf("name", "resource-name-too-long",
 		"the name of a resource has {max_resource_bytes} bytes at most, {name:q} has {count}")
 	NamedTwice             = phrase("named-twice", "{name} is named twice")
-	NameAmbiguous          = phrase("name-ambiguous", "{text:q} could be any of {same}: write it exactly as it is")
+	NameAmbiguous          = phrase("name-ambiguous", "{text:q} could be any of {candidates}: write it exactly as it is")
 	NameInvisibleCharacter = phrase("name-invisible-character",
-		"the name {text} of a {words} contains the invisible character {number}: type it again")
+		"the name {text} of a {kind} contains the invisible character {character}: type it again")
 	LabelEmpty   = phrase("label-empty", "it is empty")
 	LabelTooLong = phrase("label-too-long",
 		"it has {number} characters in {count} bytes; at most {max_label} characters in {max_label_bytes} bytes are allowed")
@@ -99,12 +99,12 @@ var (
 
 // Reasons and other parts of sentences about the cluster as a whole.
 var (
-	FencedExcept       = phrase("fenced-except", "{reason}; it is fenced except on {without}, whose LUN no node can reach")
+	FencedExcept       = phrase("fenced-except", "{reason}; it is fenced except on {volumes}, whose LUN no node can reach")
 	OwnerIsDown        = phrase("owner-is-down", "its owner is down")
 	NotStarted         = phrase("not-started", "not started: {held}")
 	DetailNotStarted   = phrase("detail-not-started", "{detail}; not started: {held}")
 	NounTarget         = phrase("noun-target", "target")
-	NoSuchNotifyTarget = phrase("no-such-notify-target", "there is no target {notify:q}: see `{action}`", "notify list")
+	NoSuchNotifyTarget = phrase("no-such-notify-target", "there is no target {target:q}: see `{action}`", "notify list")
 	NotifyProgress     = phrase("notify-progress", "the progress of {target}")
 	OneNode            = phrase("one-node", "one node")
 	NeedsNewerFormat   = phrase("needs-newer-format",

@@ -27,7 +27,7 @@ var (
 	ImportReaderDown = phrase("import-reader-down",
 		"the imported files are read by {node}, which is down: start it, or give the VM's node the same files")
 	OnNodeWithCause       = phrase("on-node-with-cause", "on {node}: {cause}")
-	ImportShortRead       = phrase("import-short-read", "{node} has sent {count} bytes instead of {want}")
+	ImportShortRead       = phrase("import-short-read", "{node} has sent {count} bytes instead of {expected}")
 	NotImportedFromHere   = phrase("not-imported-from-here", "{vm} is not being imported from this node")
 	ImportReadTooLarge    = phrase("import-read-too-large", "{length} bytes at {offset} cannot be read at once")
 	SourceHasNotResponded = phrase("source-has-not-responded", "their source has not responded")
@@ -48,25 +48,25 @@ var (
 	ImportedDiskWithCause = phrase("imported-disk-with-cause", "the disk {file} of {name}: {cause}")
 	ImportedDiskMissing   = phrase("imported-disk-missing",
 		"the disk {file} is missing: {name} is another disk of the VM. Name the disks that are in other directories too, as in `{action}`",
-		"vm import {name2:sh} {file:sh}")
+		"vm import {descriptor:sh} {file:sh}")
 	DiskCompressionUnsupported = phrase("disk-compression-unsupported",
-		"the disk {file} of {name} is compressed with {packed}, but appliances may use only gzip: unpack the disk, and name it too")
+		"the disk {file} of {name} is compressed with {compression}, but appliances may use only gzip: unpack the disk, and name it too")
 	ImportedFileEmpty = phrase("imported-file-empty", "{name} is empty: export the VM again")
 	ChunkMissing      = phrase("chunk-missing",
 		"it is incomplete: its chunks have {bytes} bytes, and {chunk_name} is missing. Transfer it again")
 	TooManyChunks = phrase("too-many-chunks",
 		"it has more than {max_chunks} chunks: join them with cat, and name the result too")
 	ParentDiskMissing = phrase("parent-disk-missing",
-		"it is missing, and {name} does not continue {name2}: export the VM again without snapshots")
+		"it is missing, and {name} does not continue {other_name}: export the VM again without snapshots")
 	ChunkSizeWrong = phrase("chunk-size-wrong", "{name} has {bytes} bytes instead of {chunk_size}: transfer it again")
 	DisksShareName = phrase("disks-share-name",
-		"{count} disks of {name} have the name of {name2}: name all of them, in their order")
+		"{count} disks of {name} have the name of {other_name}: name all of them, in their order")
 	DiskNotDescribed = phrase("disk-not-described",
-		"{name} is not a disk of the VM that {name2} describes: leave it out, or if the disks have new names, name all of them "+
+		"{name} is not a disk of the VM that {other_name} describes: leave it out, or if the disks have new names, name all of them "+
 			"in their order")
 	ImportFileCount = phrase("import-file-count",
 		"name the files of one VM: there are {count}, and at most {max_import_files} are allowed")
-	TwoDescriptors  = phrase("two-descriptors", "{name} and {name2} both describe a VM: import them one at a time")
+	TwoDescriptors  = phrase("two-descriptors", "{name} and {other_name} both describe a VM: import them one at a time")
 	FileNamesItself = phrase("file-names-itself", "{files} names itself as its data file: it is damaged")
 	NoSuchVMInFiles = refusalOf("vm", "no-such-vm-in-files",
 		"the files have no VM {name:q}: choose one of {names} with --vm")
@@ -78,7 +78,7 @@ var (
 	ArchiveWithoutDescriptor = phrase("archive-without-descriptor",
 		"the archive has no OVF descriptor: unpack it, and import the disks in it")
 	ArchiveWithDescriptors = phrase("archive-with-descriptors",
-		"the archive has several OVF descriptors, such as {member:q} and {member2:q}: unpack it, and import one of them")
+		"the archive has several OVF descriptors, such as {member:q} and {other_member:q}: unpack it, and import one of them")
 	ApplianceCompressed = phrase("appliance-compressed",
 		"the whole appliance is compressed: unpack it with `{kind} -dc < {name:sh} > plain.ova`, and import that")
 	HypervSettingsUnreadable = refusalOf("memory", "hyperv-settings-unreadable",
@@ -94,27 +94,27 @@ var (
 		"--boot-disk {name:q} matches {count} disks: name one of {files}")
 	TextTooLong        = phrase("text-too-long", "it has more than {max} bytes")
 	ManifestUnreadable = refusalOf("skip-manifest", "manifest-unreadable",
-		"the manifest {name} of {name2} cannot be read: {cause}. Transfer it again, or add --skip-manifest")
+		"the manifest {name} of {other_name} cannot be read: {cause}. Transfer it again, or add --skip-manifest")
 	ManifestFileMissing = phrase("manifest-file-missing",
 		"{name} is incomplete: it lacks {next}, which its manifest lists. Transfer it again")
 	ManifestComparisonFailed = phrase("manifest-comparison-failed", "compare {name} with the manifest: {cause}")
 	ManifestMismatch         = refusalOf("skip-manifest", "manifest-mismatch",
-		"{name} differs from the manifest of the appliance, which has the checksum {digest} instead of {got}: transfer it again. "+
+		"{name} differs from the manifest of the appliance, which has the checksum {digest} instead of {actual}: transfer it again. "+
 			"If you have changed it on purpose, add --skip-manifest")
 	ChooseAnotherName  = refusalOf("name", "choose-another-name", "{cause}. Choose another one with --name")
 	NoNICOnNetwork     = refusalOf("network", "no-nic-on-network", "the VM has no NIC on {from:q}")
-	SameFileTwice      = phrase("same-file-twice", "{name} and {name2} are the same file: name each disk once")
+	SameFileTwice      = phrase("same-file-twice", "{name} and {other_name} are the same file: name each disk once")
 	SnapshotsOfOneDisk = phrase("snapshots-of-one-disk",
-		"{name} and {name2} are different snapshots of one disk: import the VMX file, which names the current one")
+		"{name} and {other_name} are different snapshots of one disk: import the VMX file, which names the current one")
 	NewerHypervCheckpoint = phrase("newer-hyperv-checkpoint",
-		"{name} has only an old state of the disk: the newer data is in the checkpoint {name2} next to it. Merge them in "+
+		"{name} has only an old state of the disk: the newer data is in the checkpoint {other_name} next to it. Merge them in "+
 			"Hyper-V: delete the VM's checkpoints and wait for the merge to end, or run `Merge-VHD`. Then copy the disk again. To "+
 			"import the old state, move {own} to another directory")
 	NewerVmwareSnapshot = phrase("newer-vmware-snapshot",
-		"{name} has only an old state of the disk: the newer data is in the snapshot {name2} next to it. Import the VMX file, or "+
+		"{name} has only an old state of the disk: the newer data is in the snapshot {other_name} next to it. Import the VMX file, or "+
 			"name the latest snapshot. To import the old state, move the later snapshots to another directory")
 	NewerVirtualboxSnapshot = phrase("newer-virtualbox-snapshot",
-		"{name} has only an old state of the disk: the newer data is in the snapshot {name2} next to it. Merge them in "+
+		"{name} has only an old state of the disk: the newer data is in the snapshot {other_name} next to it. Merge them in "+
 			"VirtualBox: export the VM as an appliance (OVA), and import that. To import the old state, move {base} to another directory")
 	PackedImageCannotStart = refusalOf("start", "packed-image-cannot-start",
 		"{image} is compressed or in chunks, and must be unpacked before a VM can run from it: leave --start out")

@@ -8,11 +8,11 @@ var (
 	GroupWantedStoppedForDrain = event("group-wanted.stopped-for-drain", warning,
 		"{vm} is being stopped: it cannot be moved off {node}, which is being drained")
 	GroupWantedStartedElsewhere = event("group-wanted.started-elsewhere", info,
-		"{vm} will be started on {start_on:node}: it was stopped for the drain of {node}")
+		"{vm} will be started on {other_node:node}: it was stopped for the drain of {node}")
 	NodeDrainWaits = event("node-drain-waits", warning,
 		"the drain of {node} is waiting, and will continue automatically: {reason}")
 	NodeDrainGoesOn              = event("node-drain-goes-on", info, "the drain of {node} continues")
-	NodeResumed                  = event("node-resumed", info, "{resume}")
+	NodeResumed                  = event("node-resumed", info, "{text}")
 	GroupWantedStartedAfterDrain = event("group-wanted.started-after-drain", info,
 		"{vm} will be started: it was stopped for the drain of {node}")
 	NodeReturned                  = event("node-returned", byState, "the return of VMs and volumes to {node} has ended{names}")
@@ -37,22 +37,22 @@ var (
 	NodeAcceptsNothing = phrase("node-accepts-nothing",
 		"{node} is being drained and accepts no VMs or volumes: end the drain with `{action}`",
 		"node resume {node:sh}")
-	NodeUnknown        = phrase("node-unknown", "there is no node {node_name}")
+	NodeUnknown        = phrase("node-unknown", "there is no node {node}")
 	DrainOfLeavingNode = phrase("drain-of-leaving-node", "{node} is being removed from the cluster and cannot be drained")
 	DrainWithoutTarget = refusalOf("force", "drain-without-target",
 		"no other node is up that could take over from {node}: stop or save its VMs with --force")
-	NodeNotBeingDrained = phrase("node-not-being-drained", "node {node_name} is not being drained")
+	NodeNotBeingDrained = phrase("node-not-being-drained", "node {node} is not being drained")
 	NodeNotYetFenced    = phrase("node-not-yet-fenced", "{node} is not yet fenced")
 	NodeStillHas        = phrase("node-still-has", "{node} still has {left}")
-	NeedNotLeave        = phrase("need-not-leave", "{vm} does not have to leave node {node_name}")
+	NeedNotLeave        = phrase("need-not-leave", "{vm} does not have to leave node {node}")
 	AlreadyLeaving      = phrase("already-leaving", "{vm} is already being stopped, moved or saved")
-	NotStoppedForDrain  = phrase("not-stopped-for-drain", "{vm} was not stopped for the drain of node {node_name}")
+	NotStoppedForDrain  = phrase("not-stopped-for-drain", "{vm} was not stopped for the drain of node {node}")
 	OwnerNotUp          = phrase("owner-not-up", "{node} is not up and cannot own {vm}")
 	DisarmedStaysOff    = phrase("disarmed-stays-off", "the cluster is disarmed: {vm} stays off")
 	NodeNotDrained      = phrase("node-not-drained", "{node} is neither drained nor being drained")
-	NothingMovesBack    = phrase("nothing-moves-back", "nothing is moving back to node {node_name}")
+	NothingMovesBack    = phrase("nothing-moves-back", "nothing is moving back to node {node}")
 	RefusedInShutdown   = phrase("refused-in-shutdown",
-		"{vm} cannot be {participle}, because the cluster is shut down: call that off with `{action}`",
+		"{vm} cannot be {act}, because the cluster is shut down: call that off with `{action}`",
 		"cluster shutdown --cancel")
 	ClusterNotShutDown = phrase("cluster-not-shut-down", "the cluster is not shut down")
 	ReasonTooLong      = refusalOf("why", "reason-too-long",
@@ -66,7 +66,7 @@ var (
 	NoLongerDisarmed = phrase("no-longer-disarmed", "the cluster is no longer disarmed")
 	NotDisarmed      = phrase("not-disarmed", "the cluster is not disarmed")
 	NodeNotHeld      = phrase("node-not-held",
-		"node {node_name} is not up at epoch {epoch}, or the cluster is not disarmed")
+		"node {node} is not up at epoch {epoch}, or the cluster is not disarmed")
 	DrainForceInvalid = refusalOf("force", "drain-force-invalid",
 		"--force cannot be {force:q}: choose stop, save or wait")
 	DrainBlocked = refusalOf("force", "drain-blocked",
@@ -126,5 +126,5 @@ var (
 	CannotBeSavedInState = phrase("cannot-be-saved-in-state",
 		"{reason}; it cannot be saved in this state (--force stop would stop it)")
 	AndOthers      = phrase("and-others", "{waits}; and {count} others")
-	NameWithRemark = phrase("name-with-remark", "{name:vm} ({first})")
+	NameWithRemark = phrase("name-with-remark", "{name:vm} ({remark})")
 )

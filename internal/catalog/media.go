@@ -18,21 +18,21 @@ var (
 		"{cause}: you have {max_partials} unfinished uploads here, the limit for a user: finish or cancel one of them")
 	WithOtherUploads = phrase("with-other-uploads", "{cause}, together with the other unfinished uploads")
 	ChunkLengthWrong = phrase("chunk-length-wrong",
-		"{cause}: the chunk of {partial} at {offset} has {count} bytes instead of {want}")
+		"{cause}: the chunk of {partial} at {offset} has {count} bytes instead of {expected}")
 	ChunkDamaged = phrase("chunk-damaged",
 		"{cause}: the chunk of {partial} at {offset} was damaged during the transfer: its SHA-256 differs")
 	MediaDirectoryFull    = phrase("media-directory-full", "{cause} in {file}: it is full")
 	UploadShort           = phrase("upload-short", "{cause}: only {received} of the {bytes} bytes of {partial} were received")
-	UploadIDInvalid       = phrase("upload-id-invalid", "{cause}: {shortened:q} is not the ID of an upload")
+	UploadIDInvalid       = phrase("upload-id-invalid", "{cause}: {given:q} is not the ID of an upload")
 	MediaExists           = phrase("media-exists", "a media file with this name already exists")
 	MediaInUse            = phrase("media-in-use", "it is in use: a VM has it in its drive, or another program has it open")
 	NotEnoughSpace        = phrase("not-enough-space", "there is not enough space")
 	MediaNameLikeSettings = phrase("media-name-like-settings",
 		"{name:q} is {cause}: in this directory, a file with this name would be treated as the settings of a VM")
 	MediaSpaceReserved = phrase("media-space-reserved",
-		"{cause} in {file}: {free:MiB} MiB are free, {kept:MiB} MiB of these are reserved for VMs{takes}")
+		"{cause} in {file}: {free:MiB} MiB are free, {kept:MiB} MiB of these are reserved for VMs{details}")
 	UploadSizeDiffers = phrase("upload-size-differs",
-		"{name} has {bytes} bytes after the transfer, instead of {the_size2}")
+		"{name} has {bytes} bytes after the transfer, instead of {expected}")
 	FileEmpty     = phrase("file-empty", "{name} is empty")
 	UploadDamaged = phrase("upload-damaged", "{name} was damaged during the transfer: its SHA-256 differs")
 )

@@ -90,7 +90,7 @@ var (
 		"{vm} is a group of resources: move it with `{action}`",
 		"group move {vm:sh}")
 	NotRunningOnNode      = phrase("not-running-on-node", "{vm} is not running on {node}")
-	CannotBeMoved         = phrase("cannot-be-moved", "{vm} cannot be moved: {explain}")
+	CannotBeMoved         = phrase("cannot-be-moved", "{vm} cannot be moved: {reason}")
 	MigrationNotStarted   = phrase("migration-not-started", "the migration has not started")
 	NoStorageMove         = phrase("no-storage-move", "{vm} is not being moved to another volume")
 	StorageMoveSuperseded = phrase("storage-move-superseded",
@@ -107,7 +107,7 @@ var (
 	CancelledByAdministrator = phrase("cancelled-by-administrator", "cancelled: by the administrator")
 	TargetVersionTooOld      = phrase("target-version-too-old",
 		"the version of the target is too old to report its properties: upgrade it")
-	RuleKeepsTogether   = phrase("rule-keeps-together", "rule {follow} keeps them on the same node")
+	RuleKeepsTogether   = phrase("rule-keeps-together", "rule {rule} keeps them on the same node")
 	MovedHereLive       = phrase("moved-here-live", "moved here live")
 	StaysOnNode         = phrase("stays-on-node", "it stays on {node}")
 	ItsSourceIsDown     = phrase("its-source-is-down", "its source {node} is down")
@@ -132,7 +132,7 @@ var (
 		"the VM's QEMU on the source does not answer; the migration did not start")
 	PauseFailed        = phrase("pause-failed", "the VM could not be paused: {cause}")
 	AcceleratorsDiffer = phrase("accelerators-differ",
-		"{node} runs VMs on {accel_name} and {other_node:node} on {accel_name2}; a running VM cannot migrate between them")
+		"{node} runs VMs on {accelerator} and {other_node:node} on {other_accelerator}; a running VM cannot migrate between them")
 	TargetMemoryShort = phrase("target-memory-short",
 		"{vm} needs {memory:MiB} MiB, but {node} has {free_memory:MiB} MiB free; free some memory or choose another node")
 	TargetVolumeUnmounted     = phrase("target-volume-unmounted", "{vm} is on {volume}, which is not mounted on {node}")
@@ -142,29 +142,30 @@ var (
 	TargetLacksNetwork = phrase("target-lacks-network", "{vm} uses the network {value:q}, which {node} does not have")
 	EjectAdvice        = phrase("eject-advice", ", or remove it from the drive: `{action}`", "vm eject {vm:sh}")
 	TargetLacksFile    = phrase("target-lacks-file",
-		"{vm} uses {value}, which {node} does not have; copy it there with the same name{eject}")
+		"{vm} uses {path}, which {node} does not have; copy it there with the same name{advice}")
 	TargetFileDiffers = phrase("target-file-differs",
-		"{vm} uses {value}, but on {node} this is a different file, with {has} bytes instead of {had}; copy it there from {other_node:node}")
+		"{vm} uses {path}, but on {node} this is a different file, "+
+			"with {bytes} bytes instead of {expected}; copy it there from {other_node:node}")
 	TargetLacksMachineType = phrase("target-lacks-machine-type",
 		"{vm} has the machine type {machine_type}, which the QEMU of {node} does not support; upgrade QEMU there")
 	TargetQEMUOlder = phrase("target-qemu-older",
-		"{node} has QEMU {dotted}, older than {dotted2} on {other_node:node}; the migration may fail, and the VM then stays where it is")
+		"{node} has QEMU {version}, older than {other_version} on {other_node:node}; the migration may fail, and the VM then stays where it is")
 	CPUVendorsDiffer = phrase("cpu-vendors-differ",
-		"{node} has a CPU from {cpuvendor} and {other_node:node} has one from {cpuvendor2}; a running VM cannot migrate between them")
+		"{node} has a CPU from {vendor} and {other_node:node} has one from {other_vendor}; a running VM cannot migrate between them")
 	HostCPUsDiffer = phrase("host-cpus-differ",
-		"{vm} uses the host CPU of {node} (family {cpufamily}, model {cpumodel_number}), but {other_node:node} has family "+
-			"{cpufamily2}, model {cpumodel_number2}; set a CPU model that both support (`{action}`), then stop and start the VM",
+		"{vm} uses the host CPU of {node} (family {family}, model {model}), but {other_node:node} has family "+
+			"{other_family}, model {other_model}; set a CPU model that both support (`{action}`), then stop and start the VM",
 		"cluster cpu show")
 	HostCPUFeaturesLacking = phrase("host-cpu-features-lacking",
 		"{vm} uses the host CPU of {node}, but {other_node:node} lacks {lacks}; set a CPU model that both support (`{action}`), "+
 			"then stop and start the VM",
 		"cluster cpu show")
 	CPUFamiliesDiffer = phrase("cpu-families-differ",
-		"{node} has a CPU of family {cpufamily} and {other_node:node} of family {cpufamily2}; both must support the VM's model {cpumodel}")
+		"{node} has a CPU of family {family} and {other_node:node} of family {other_family}; both must support the VM's model {cpu_model}")
 	TargetLacksCPUModel = phrase("target-lacks-cpu-model",
-		"{vm} was started with the CPU model {cpumodel}, which the QEMU of {node} does not know; upgrade QEMU there, or choose another node")
+		"{vm} was started with the CPU model {cpu_model}, which the QEMU of {node} does not know; upgrade QEMU there, or choose another node")
 	TargetLacksCPUFeatures = phrase("target-lacks-cpu-features",
-		"{vm} was started with the CPU model {cpumodel}, but {node} lacks {lacks}; choose another node, or set a model that all "+
+		"{vm} was started with the CPU model {cpu_model}, but {node} lacks {lacks}; choose another node, or set a model that all "+
 			"nodes support (`{action}`), then stop and start the VM",
 		"cluster cpu set auto")
 	TargetFailed         = phrase("target-failed", "the target failed: {reason}")
@@ -184,7 +185,7 @@ var (
 	MigrationStalled = phrase("migration-stalled",
 		"QEMU has copied no memory for {stall_timeout}; check that the VM and its volume respond")
 	MigrationNotConverging = phrase("migration-not-converging",
-		"the remaining memory has not shrunk for {sub}; the VM changes {dirty} MiB/s, and {rate} MiB/s are copied; allow more "+
+		"the remaining memory has not shrunk for {time}; the VM changes {dirty} MiB/s, and {rate} MiB/s are copied; allow more "+
 			"bandwidth or a longer pause, or use quick-migrate")
 	SourceNotResumed        = phrase("source-not-resumed", "; the VM did not resume on the source within {abort_timeout}")
 	SwitchRefused           = phrase("switch-refused", "the switch was refused: {reason}")
@@ -220,7 +221,7 @@ var (
 	AdministratorCancelled = phrase("administrator-cancelled", "an administrator cancelled it")
 	WaitingForStp          = phrase("waiting-for-stp",
 		"waiting {delay} for STP, since the target's version does not check its bridges")
-	CarriageUnsupported     = phrase("carriage-unsupported", "the target supports {carriage}, not {carriage2}")
+	CarriageUnsupported     = phrase("carriage-unsupported", "the target supports {carriage}, not {wanted}")
 	OneStream               = phrase("one-stream", "one stream")
 	Streams                 = phrase("streams", "{streams} streams")
 	Compressed              = phrase("compressed", "{text}, compressed")

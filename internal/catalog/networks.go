@@ -16,20 +16,20 @@ var (
 		"{network} ({subnet}) was removed, because no node has an address on it")
 	NetworkFound   = event("network-found", info, "{network} is {subnet}")
 	NetworkSetRole = event("network-set.role", info,
-		"the role of {network} is now {network_role:word}, it was {network_role2:word}")
-	NetworkSetName           = event("network-set.name", info, "{network} was renamed to {network2}")
-	NetworkSetMetric         = event("network-set.metric", info, "the metric of {network} is now {metric}, it was {metric2}")
+		"the role of {network} is now {role:word}, it was {previous:word}")
+	NetworkSetName           = event("network-set.name", info, "{previous} was renamed to {network}")
+	NetworkSetMetric         = event("network-set.metric", info, "the metric of {network} is now {metric}, it was {previous}")
 	NetworkSetMigrationOrder = event("network-set.migration-order", info,
 		"the migration order of {network} is now {order}, it was {migration_order}")
 	NetworkPathLost = event("network-path-lost", warning,
-		"{node} cannot be reached from {node2:node} over {network} ({network2}); the other networks of the cluster are still used")
-	NetworkPathRestored = event("network-path-restored", info, "{node} can be reached over {network} ({network2}) again")
+		"{node} cannot be reached from {other_node:node} over {network} ({subnet}); the other networks of the cluster are still used")
+	NetworkPathRestored = event("network-path-restored", info, "{node} can be reached over {network} ({subnet}) again")
 	SANPathLost         = event("san-path-lost", warning, "{node} has lost its path over {portal} to {disks}")
 	SANPathRestored     = event("san-path-restored", info, "{node} reaches the SAN over {portal} again")
 	VirtualNetworkAdded = event("virtual-network-added", info,
 		"the virtual network {network} was added, with the bridge {now}")
 	VirtualNetworkSet = event("virtual-network-set", info,
-		"the virtual network {network} now uses the bridge {now}, it was {was}; running VMs are reconnected within seconds")
+		"the virtual network {network} now uses the bridge {bridge}, it was {previous}; running VMs are reconnected within seconds")
 	VirtualNetworkRemoved = event("virtual-network-removed", info, "the virtual network {network} was removed")
 )
 
@@ -62,7 +62,7 @@ var (
 		"the cluster's address {address} is on {network}, so its role must be cluster-and-client: move the address first with `{action}`",
 		"cluster set --ip")
 	LastClusterNetwork = refusalOf("role", "last-cluster-network",
-		"{number:node} and {number2:node} have no other network for the cluster than {network}")
+		"{node} and {other_node:node} have no other network for the cluster than {network}")
 	NoSuchNetworkRole = refusalOf("role", "no-such-network-role",
 		"{name:q} is not a role of a network: choose cluster, cluster-and-client or none")
 	VirtualNetworkNameInvalid = refusalOf("name", "virtual-network-name-invalid",

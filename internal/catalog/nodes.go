@@ -40,9 +40,9 @@ var (
 		"node {node} is already in the cluster: if it has lost its disk, evict it with `{action}`, and add it again",
 		"node evict {node:sh}")
 	NewNodeTooOld = phrase("new-node-too-old",
-		"node {node} has version {version}, which supports format {can} of the database at most, and the cluster's is {have}: "+
+		"node {node} has version {version}, which supports format {supported_format} of the database at most, and the cluster's is {format}: "+
 			"upgrade it, then add it")
-	NodeMustBeEmptied = phrase("node-must-be-emptied", "node {node} has {has}: it must be moved first")
+	NodeMustBeEmptied = phrase("node-must-be-emptied", "node {node} has {what}: it must be moved first")
 	NodeNotStopped    = phrase("node-not-stopped", "node {node} has not stopped yet, and is not fenced")
 	LastNode          = phrase("last-node",
 		"{node} is the last node of the cluster: to dissolve the cluster, stop clusterd and delete its state")
@@ -52,7 +52,7 @@ var (
 		"live-migrate {vm:sh}")
 	LastCoordinator = phrase("last-coordinator",
 		"{node} cannot be removed, because it coordinates {volume} and all other nodes are drained: run `{action}` first",
-		"node resume {node2:node:sh}")
+		"node resume {other_node:node:sh}")
 	DisarmedNotDeclaredDead = phrase("disarmed-not-declared-dead", "the cluster is disarmed: {node} is not declared dead")
 	FenceProofEmpty         = phrase("fence-proof-empty", "the fencing proof for {node} is empty")
 	NamedNodeNotFenced      = phrase("named-node-not-fenced", "node {node} is not yet fenced")
@@ -88,11 +88,11 @@ var (
 		"{node} is quarantined, because it was declared dead {quarantine_losses} times within an hour: choose another node, or "+
 			"end the quarantine with `{action}`",
 		"node quarantine clear {node:sh}")
-	NoQuorum          = phrase("no-quorum", "no quorum: {have} of {total} votes are present, {needed} are needed")
+	NoQuorum          = phrase("no-quorum", "no quorum: {votes} of {total} votes are present, {needed} are needed")
 	ClusterIncomplete = phrase("cluster-incomplete",
-		"cluster {create} was created, but is not complete. Solve this problem, and run the same command again: {cause}")
+		"cluster {cluster} was created, but is not complete. Solve this problem, and run the same command again: {cause}")
 	ShareWithDisk = refusalOf("share", "share-with-disk",
-		"a witness on a share needs the mode {node_and_share_majority:word} and no disk: omit --share or --witness")
+		"a witness on a share needs the mode {needed_mode:word} and no disk: omit --share or --witness")
 	ShareNotAbsolute = refusalOf("share", "share-not-absolute",
 		"use the path at which all nodes have the share mounted: {share:q} is not an absolute path")
 	ShareUnfit     = refusalOf("share", "share-unfit", "{share} cannot hold the witness: {cause}")
@@ -100,15 +100,15 @@ var (
 		"{count} servers are named with --node, but one command accepts at most {max_named}")
 	NodeWithCause    = phrase("node-with-cause", "node {node}: {cause}")
 	ServerNamedTwice = refusalOf("node", "server-named-twice",
-		"{node_label} is named twice with --node: name each server once")
+		"{server} is named twice with --node: name each server once")
 	SameServerTwice = refusalOf("node", "same-server-twice",
-		"{node_label} and {node_label2} are the same server, {node}: name each server once with --node")
+		"{server} and {other_server} are the same server, {node}: name each server once with --node")
 	ServersShareName = refusalOf("node", "servers-share-name",
 		"two servers are named {node}: give one of them another host name, or `name:` in /etc/quorate/clusterd.yaml")
 	PortalLoginFailed  = refusalOf("portal", "portal-login-failed", "node {node}: log in to {portal}: {cause}")
 	NodeInOtherCluster = refusalOf("node", "node-in-other-cluster", "node {node} is already in cluster {cluster_id}")
 	AlreadyInCluster   = phrase("already-in-cluster",
-		"node {node} is already in cluster {have}: add other nodes with `{action}`",
+		"node {node} is already in cluster {cluster}: add other nodes with `{action}`",
 		"node add")
 	WitnessNeedsSAN = refusalOf("portal", "witness-needs-san",
 		"a witness on a disk needs a SAN: name its portal with --portal{withheld_luns}")
@@ -164,15 +164,15 @@ var (
 		"{node} is not up, and every node must see a disk: start {node} first, or remove it with `{action}`",
 		"node evict {node:sh}")
 	LUNNotSeenByAll = phrase("lun-not-seen-by-all",
-		"there is no LUN {which:q} that every node sees: log in to its portal on every node with `{action}`",
+		"there is no LUN {given:q} that every node sees: log in to its portal on every node with `{action}`",
 		"san login")
 	LUNListFailed        = phrase("lun-list-failed", "list the LUNs of {names}: {cause}")
 	IscsiTargetWithCause = phrase("iscsi-target-with-cause", "target {iqn}: {error}")
 	QuorumModeInvalid    = refusalOf("mode", "quorum-mode-invalid", "invalid quorum mode: {cause}")
 	ModeWithoutDisk      = refusalOf("witness", "mode-without-disk",
-		"the mode {mode:word} has no witness on a disk: omit {disk:q}, or choose the mode {node_and_disk_majority:word}")
+		"the mode {mode:word} has no witness on a disk: omit {disk:q}, or choose the mode {needed_mode:word}")
 	ModeWithoutShare = refusalOf("share", "mode-without-share",
-		"the mode {mode:word} has no witness on a share: omit {share:q}, or choose the mode {node_and_share_majority:word}")
+		"the mode {mode:word} has no witness on a share: omit {share:q}, or choose the mode {needed_mode:word}")
 	WitnessDiskInUse = refusalOf("witness", "witness-disk-in-use",
 		"{disk} is already in use, as {role:word}: choose an available disk")
 	WitnessDiskTooSmall = refusalOf("witness", "witness-disk-too-small",
@@ -185,7 +185,7 @@ var (
 	NoSuchNode         = phrase("no-such-node", "there is no node {name:q}: see `{action}`", "node list")
 	WitnessUnopened    = phrase("witness-unopened", "open {url} as witness: {cause}")
 	WitnessLUNReplaced = phrase("witness-lun-replaced",
-		"{url} is now {got}, not {id}: check the SAN, then run `{action}` again",
+		"{url} is now {actual}, not {id}: check the SAN, then run `{action}` again",
 		"disk add")
 	CapabilitiesUnknown        = phrase("capabilities-unknown", "query the capabilities of {url}: {cause}")
 	WitnessWithoutReservations = phrase("witness-without-reservations",
@@ -213,7 +213,7 @@ var (
 	NodeSilentFor      = phrase("node-silent-for", "{node} has not answered for {time}")
 	LeaseNotRenewed    = phrase("lease-not-renewed", "{node} has not renewed its lease for {time}")
 	NodeWithoutPathFor = phrase("node-without-path-for", "{node} has had no path to {volume}, which it uses, for {time}")
-	GossipAgrees       = phrase("gossip-agrees", "; gossip also reports it as {said}")
+	GossipAgrees       = phrase("gossip-agrees", "; gossip also reports it as {state}")
 	CoordinatorRemoved = phrase("coordinator-removed", "its coordinator was removed")
 	CoordinatorFenced  = phrase("coordinator-fenced", "{node} is down and can no longer write to it")
 	AfterMilliseconds  = phrase("after-milliseconds", " after {max} ms")
@@ -230,7 +230,7 @@ var (
 	CoordinatorIsolated = phrase("coordinator-isolated",
 		"{node} coordinates {volume}, and has heard nothing from {silent} of the {others} other nodes for {limit} s, though they are up")
 	NodeBlocksVolume = phrase("node-blocks-volume",
-		"{node} blocks {volume}: it has not answered the coordinator {node2:node} for {limit} s, though it renews its lease and "+
+		"{node} blocks {volume}: it has not answered the coordinator {other_node:node} for {limit} s, though it renews its lease and "+
 			"the LUN answers")
 	CutAlways              = phrase("cut-always", "whenever it is declared dead")
 	CutAsLastResort        = phrase("cut-as-last-resort", "if nothing else fences it")

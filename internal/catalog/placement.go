@@ -6,7 +6,7 @@ var (
 		"KVM works on {node} now; VMs that run there are emulated until they are stopped and started")
 	NodeKVMLostConfigured = event("node-kvm-lost.configured", info, "{node} no longer has KVM: the node is configured for TCG")
 	NodeKVMLost           = event("node-kvm-lost", warning, "{node} no longer has KVM: {accelerator_note}")
-	RuleSet               = event("rule-set", info, "rule {rule}: {describe_affinity}")
+	RuleSet               = event("rule-set", info, "rule {rule}: {description}")
 	RuleRemoved           = event("rule-removed", info, "rule {rule} was removed")
 	GroupPolicy           = event("group-policy", info, "the policy of {vm} was changed: {fields}")
 	GroupNotStarted       = event("group-not-started", warning,
@@ -19,7 +19,7 @@ var (
 	NodeUnmonitoredStopped = event("node-unmonitored.stopped", info, "clusterd on {node} was stopped; its VMs keep running")
 	NodeUnmonitored        = event("node-unmonitored", warning,
 		"clusterd on {node} does not answer; its VMs keep running, because noded renews the lease")
-	ClusterSetCPUModel = event("cluster-set.cpu-model", info, "VMs get the CPU model {model} when they start, it was {was}")
+	ClusterSetCPUModel = event("cluster-set.cpu-model", info, "VMs get the CPU model {model} when they start, it was {previous}")
 	PlacementSet       = event("placement-set", info, "the placement settings were changed: {fields}")
 	RoomShort          = event("room-short", byState, "{shortage}")
 	RoomKept           = event("room-kept", info, "there is enough spare capacity again to survive the loss of {reserve}")
@@ -63,7 +63,7 @@ var (
 		"{node} cannot be a preferred owner, because it is not a possible owner")
 	NoPossibleOwner  = refusalOf("possible", "no-possible-owner", "no possible owner is a node of the cluster")
 	TooManyFailovers = refusalOf("max-failovers", "too-many-failovers",
-		"at most {max_failovers} failovers can be counted, not {max_failovers2}")
+		"at most {max_failovers} failovers can be counted, not {given}")
 	FailoverPeriodTooLong = refusalOf("failover-period", "failover-period-too-long",
 		"failovers are counted within {max_failover_period} at most, not within {period}")
 	FailbackHoursRange = refusalOf("failback", "failback-hours-range",
@@ -72,16 +72,16 @@ var (
 		"the failback window from {failback_from} to {failback_until} o'clock is empty")
 	MustNotRunOnNode      = phrase("must-not-run-on-node", "{vm} must not run on {node}: {reason}")
 	AlreadyInTogetherRule = phrase("already-in-together-rule",
-		"{both:vm} must already run together with others, by rule {name}: name all of them in one rule")
-	RulesContradict   = phrase("rules-contradict", "rule {rule} contradicts rule {name}: {describe_affinity}")
+		"{vm} must already run together with others, by rule {name}: name all of them in one rule")
+	RulesContradict   = phrase("rules-contradict", "rule {rule} contradicts rule {name}: {description}")
 	RuleUnsatisfiable = phrase("rule-unsatisfiable",
 		"no node could satisfy rule {rule}, because none is a possible owner of all of {groups:vm}")
 	RunOnDifferentNodes = phrase("run-on-different-nodes",
-		"they run on different nodes ({where}): move them to the same node first")
+		"they run on different nodes ({places}): move them to the same node first")
 	RuleWouldBeUnsatisfiable = phrase("rule-would-be-unsatisfiable",
 		"no node could satisfy rule {rule}, because none would be a possible owner of all of {groups:vm}")
 	CompanionCannotFollow = phrase("companion-cannot-follow",
-		"{group:vm} cannot move to {node}, because {with:vm} would follow it: {reason}")
+		"{group:vm} cannot move to {node}, because {companions:vm} would follow it: {reason}")
 	NoSuchBalanceLevel = refusalOf("level", "no-such-balance-level",
 		"{value:q} is not a load-balancing level: choose off, rules, low, medium or high")
 	BalanceHoursInvalid = refusalOf("hours", "balance-hours-invalid",
@@ -152,7 +152,7 @@ var (
 		"live-migrate {vm:sh}")
 	CannotStartOnChosenNode = refusalOf("on", "cannot-start-on-chosen-node",
 		"{vm} cannot start on {node}: {reason}. Choose another node")
-	NoNodeForStart    = phrase("no-node-for-start", "{vm} cannot start: {explain}. See `{action}`", "placement show")
+	NoNodeForStart    = phrase("no-node-for-start", "{vm} cannot start: {reason}. See `{action}`", "placement show")
 	VMLargerThanNodes = refusalOf("memory", "vm-larger-than-nodes",
 		"{vm} has {memory:MiB} MiB of memory, and the largest node has {largest:MiB} MiB: give it less with `{action}`",
 		"vm set {vm:sh} --memory SIZE")
@@ -163,14 +163,14 @@ var (
 	BalanceRuleSyntax = refusalOf("rules", "balance-rule-syntax",
 		"{line:q} is not a rule: write NAME: when MACHINE processor|memory|pressure over|under N% for TIME move to CLASS")
 	BalanceRuleDirection = refusalOf("rules", "balance-rule-direction",
-		"write over or under before the limit, not {word:q}")
+		"write over or under before the limit, not {given:word:q}")
 	BalanceRuleName    = refusalOf("rules", "balance-rule-name", "the name {rule:q} of a rule must be a single word")
 	BalanceRulePattern = refusalOf("rules", "balance-rule-pattern",
 		"{pattern:q} is not the name of a VM, or a pattern such as sql*")
 	BalanceRuleMeasure = refusalOf("rules", "balance-rule-measure",
 		"{measure:q} cannot be measured: use processor, memory or pressure")
 	BalanceRuleLimit   = refusalOf("rules", "balance-rule-limit", "the limit can be at most {max_rule_percent}%")
-	BalanceRuleTime    = refusalOf("rules", "balance-rule-time", "the time can be at most {max_rule_time}, not {for}")
+	BalanceRuleTime    = refusalOf("rules", "balance-rule-time", "the time can be at most {max_rule_time}, not {given}")
 	BalanceRuleClass   = refusalOf("rules", "balance-rule-class", "{class:q} is not a valid class of nodes")
 	CPUModelUnknown    = refusalOf("cpu", "cpu-model-unknown", "{model:q}: {cause}; choose auto, host or {models}")
 	RuleKindInvalid    = refusalOf("kind", "rule-kind-invalid", "a rule cannot be {kind:q}: choose apart or together")
@@ -198,7 +198,7 @@ var (
 	LoadTooHigh        = phrase("load-too-high", "its own load is too high")
 	BalanceRuleApplies = phrase("balance-rule-applies", "rule {rule}, its {measure:word} is at {value}%")
 	LoadForecast       = phrase("load-forecast",
-		"the load of {node} is {before}%; after the migration it will be {left}%, and that of {other_node:node} {there}%")
+		"the load of {node} is {before}%; after the migration it will be {after}%, and that of {other_node:node} {other_after}%")
 	LoadBalancing          = phrase("load-balancing", "load balancing")
 	MachineTypeLacking     = phrase("machine-type-lacking", "QEMU on {nodes:node} lacks the machine type {type}")
 	MachineTypeDeprecated  = phrase("machine-type-deprecated", "QEMU on {nodes:node} has deprecated the machine type {type}")
@@ -221,12 +221,12 @@ var (
 	CannotStartOnNodeNow   = phrase("cannot-start-on-node-now", "it cannot start on {node} now: {reason}")
 	FailoverLimitReached   = phrase("failover-limit-reached",
 		"it has failed over {times} within {period}, which is the limit: if it fails again, it stays where it is")
-	FailoversCounted     = phrase("failovers-counted", "it has failed over {often} within {period}, and the limit is {times}")
+	FailoversCounted     = phrase("failovers-counted", "it has failed over {failovers} within {period}, and the limit is {times}")
 	FailbackWhenReady    = phrase("failback-when-ready", "when that node has been up for a minute and has capacity")
 	FailbackWindow       = phrase("failback-window", "between {failback_from} and {failback_until} o'clock UTC")
 	WillFailBack         = phrase("will-fail-back", "it has failed over, and will go back to {nodes:node} {when}")
 	WillFollowOthers     = phrase("will-follow-others", "it will follow other VMs to {node}, by rule {rule}")
-	RuleSays             = phrase("rule-says", "rule {rule}: {describe_affinity}")
+	RuleSays             = phrase("rule-says", "rule {rule}: {description}")
 	CPUModelPreventsMove = phrase("cpu-model-prevents-move",
 		"it runs with the CPU model {cpu_model}, and {lacks}: it cannot move there until it is stopped and started")
 	NounCPUModel        = phrase("noun-cpu-model", "CPU model")
@@ -237,7 +237,7 @@ var (
 		"there is no capacity for {names:vm} ({memory:MiB} MiB) of a lost node")
 	NoCapacityIfFailed = phrase("no-capacity-if-failed",
 		"if {nodes:node} failed, there would be no capacity for {names:vm} ({memory:MiB} MiB)")
-	NodeMemoryTooSmall     = phrase("node-memory-too-small", "it has {has:MiB} MiB of memory, {memory} are needed")
+	NodeMemoryTooSmall     = phrase("node-memory-too-small", "it has {node_memory:MiB} MiB of memory, {memory} are needed")
 	StartOvercommitsMemory = phrase("start-overcommits-memory",
 		"with {vm}, the VMs on {node} have {committed:MiB} MiB of memory, and its limit is {memory:MiB} MiB")
 	StartOvercommitsCPUs = phrase("start-overcommits-cpus",
@@ -248,12 +248,12 @@ var (
 	NoOtherNode            = phrase("no-other-node", "no other node can run it")
 	Though                 = phrase("though", "{reason}, though {last}")
 	MemoryShort            = phrase("memory-short", "{max:MiB} MiB are free{companions}, {memory} are needed")
-	CPUsShort              = phrase("cpus-short", "{committed_cpus} of {cpus} CPUs are taken{companions}, {cpus2} are needed")
-	BesideCompanions       = phrase("beside-companions", " beside {with:vm}, which it must be together with")
+	CPUsShort              = phrase("cpus-short", "{committed_cpus} of {cpus} CPUs are taken{companions}, {needed} are needed")
+	BesideCompanions       = phrase("beside-companions", " beside {companions:vm}, which it must be together with")
 	NotFailedThereRecently = phrase("not-failed-there-recently", "it has not failed there recently")
 	FailedThereRecently    = phrase("failed-there-recently", "it has failed there recently")
 	KeptApartThere         = phrase("kept-apart-there", "there it is kept apart from {vm}")
-	HasVMKeptApart         = phrase("has-vm-kept-apart", "it has {apart:vm}, from which it is kept apart")
+	HasVMKeptApart         = phrase("has-vm-kept-apart", "it has {other:vm}, from which it is kept apart")
 	PreferredThere         = phrase("preferred-there", "it is preferred there")
 	OtherNodePreferred     = phrase("other-node-preferred", "another node is preferred")
 	TogetherThere          = phrase("together-there", "there it is together with {together:vm}")

@@ -3,7 +3,7 @@ package catalog
 // The problems that `clusterctl status` lists.
 var (
 	BackupUnscheduledAtSite = problem("backup-unscheduled-at-site", "backup", warning,
-		"{unscheduled_text}",
+		"{text}",
 		"Data that the VM writes there cannot be restored from a backup.",
 		"Add a schedule in {unscheduled}, or exclude the VM from the other cluster's schedule: {action}",
 		"backup schedule")
@@ -78,16 +78,16 @@ var (
 		"Solve the problem, and run: {action}",
 		"update run --resume")
 	LeaderNotReached = problem("leader-not-reached", "quorum", warning,
-		"{node} has not reached a leader yet, although {have} of {total} votes are present",
+		"{node} has not reached a leader yet, although {votes} of {total} votes are present",
 		"The node has just started, or a leader is being elected. The following may be stale.",
 		"Wait a few seconds, or use another node.")
 	QuorumLost = problem("quorum-lost", "quorum", severe,
-		"there is no quorum: {have} of {total} votes, and {needed} are needed",
+		"there is no quorum: {votes} of {total} votes, and {needed} are needed",
 		"Nothing can be changed, and VMs stop within seconds. The following may be stale.",
 		"Start the missing nodes, or the SAN with the witness. If they are permanently lost: {action}",
 		"quorum force")
 	QuorumAtRisk = problem("quorum-at-risk", "quorum", warning,
-		"one more loss ends the quorum: {have} of {total} votes",
+		"one more loss ends the quorum: {votes} of {total} votes",
 		"All VMs would then stop.",
 		"Bring back the missing voters: {action}",
 		"quorum show")

@@ -21,7 +21,7 @@ var (
 	ReplicaCurrent         = event("replica-current", info, "the replica of {vm} is current again")
 	ReplicaEnabledIncoming = event("replica-enabled.incoming", info, "{vm} is replicated from {peer}")
 	ReplicaStays           = event("replica-stays", warning,
-		"{vm} stays in this cluster, because its failover to {peer} has failed: {cancel}")
+		"{vm} stays in this cluster, because its failover to {peer} has failed: {reason}")
 	ReplicaHandedOver = event("replica-handed-over", info, "{vm} is off, and belongs to the cluster {peer} now")
 	ReplicaFailedOver = event("replica-failed-over", byState, "{vm} was failed over from {peer} to this cluster {how}")
 	ReplicaTested     = event("replica-tested", info,
@@ -54,9 +54,9 @@ var (
 	ReplicationNeedsVM      = phrase("replication-needs-vm", "{vm} is not a VM: only VMs are replicated")
 	NotReplicableFromHere   = phrase("not-replicable-from-here", "{vm} cannot be replicated from here: {replica_holds}")
 	SentByPeer              = phrase("sent-by-peer", "{vm} is sent by the cluster {peer}: run the command there")
-	ReplicaRemovedMeanwhile = phrase("replica-removed-meanwhile", "the replica of {vm} was removed from {here} meanwhile")
-	ReplicaNameTaken        = phrase("replica-name-taken", "{here} has another VM named {vm}: rename or delete one of them")
-	AlreadyFailedOver       = phrase("already-failed-over", "{vm} was failed over to {here}")
+	ReplicaRemovedMeanwhile = phrase("replica-removed-meanwhile", "the replica of {vm} was removed from {cluster} meanwhile")
+	ReplicaNameTaken        = phrase("replica-name-taken", "{cluster} has another VM named {vm}: rename or delete one of them")
+	AlreadyFailedOver       = phrase("already-failed-over", "{vm} was failed over to {cluster}")
 	DoesNotBelongToCluster  = phrase("does-not-belong-to-cluster", "{vm} does not belong to {cluster}")
 	LastPointNotSent        = phrase("last-point-not-sent", "the last restore point of {vm} has not been sent")
 	FailoverOfSavedVM       = phrase("failover-of-saved-vm", "{vm} is saved, and its memory is not replicated: start it first")
@@ -67,11 +67,11 @@ var (
 	FailoverFromWrongSite = phrase("failover-from-wrong-site",
 		"{vm} already belongs to this cluster: to fail it over to {peer}, run the command there")
 	PeerSiteMaybeLost = phrase("peer-site-maybe-lost",
-		"{cause}. If that site is lost, make sure that {vm} does not run there, and run {force}: what was not replicated is lost")
+		"{cause}. If that site is lost, make sure that {vm} does not run there, and run {command}: what was not replicated is lost")
 	FailoverInConflict = phrase("failover-in-conflict",
-		"{vm} was failed over in both clusters: to keep the one here, run {force}")
+		"{vm} was failed over in both clusters: to keep the one here, run {command}")
 	FailoverOfEndedReplica = phrase("failover-of-ended-replica",
-		"{peer} no longer replicates {vm}, and may still run it: to run its last restore point here too, run {force}")
+		"{peer} no longer replicates {vm}, and may still run it: to run its last restore point here too, run {command}")
 	EarlierCopyIrreplaceable = phrase("earlier-copy-irreplaceable",
 		"this cluster's earlier copy of the VM cannot be replaced: {cause}")
 	ClusterdStoppingRunAgain = phrase("clusterd-stopping-run-again", "clusterd is stopping: run the command again")

@@ -2,8 +2,8 @@ package catalog
 
 // Events about the resources of groups.
 var (
-	ResourceAdded           = event("resource-added", info, "{resource} of {vm} was added: {describe_resource}")
-	ResourceChanged         = event("resource-changed", info, "{resource} of {vm} was changed: {describe_resource}")
+	ResourceAdded           = event("resource-added", info, "{resource} of {vm} was added: {description}")
+	ResourceChanged         = event("resource-changed", info, "{resource} of {vm} was changed: {description}")
 	ResourceRemoved         = event("resource-removed", info, "{resource} of {vm} was removed")
 	ResourceFailedRestarted = event("resource-failed.restarted", warning,
 		"{resource} of {vm} failed on {node}, and was started again there: {fault}")
@@ -55,15 +55,15 @@ var (
 		"{vm} is {state:word}: stop it first with `{action}`",
 		"group stop {vm:sh}")
 	ResourceNeeded = phrase("resource-needed",
-		"{resource} needs {resource2}: change that first with `{action}`",
+		"{resource} needs {other_resource}: change that first with `{action}`",
 		"resource set {vm:sh} {resource:sh} --needs")
 	DependencyEmpty  = refusalOf("needs", "dependency-empty", "{resource} has an empty entry in its dependencies")
 	NoSuchDependency = refusalOf("needs", "no-such-dependency",
 		"{resource} needs {name}, but there is no such resource")
-	DependencyCycle    = refusalOf("needs", "dependency-cycle", "these resources have a circular dependency: {way}")
+	DependencyCycle    = refusalOf("needs", "dependency-cycle", "these resources have a circular dependency: {cycle}")
 	NoSuchResourceType = refusalOf("type", "no-such-resource-type",
 		"there is no resource type {name:q}; available: {names}")
-	ResourceSettingMissing  = phrase("resource-setting-missing", "{setting}= is missing: {says}")
+	ResourceSettingMissing  = phrase("resource-setting-missing", "{setting}= is missing: {description}")
 	TooManyResourceSettings = phrase("too-many-resource-settings",
 		"there are {count} settings; at most {max_settings} are allowed")
 	NoSuchResourceSetting = phrase("no-such-resource-setting", "the type {type} has no setting {name:q}; it has {names}")
@@ -113,7 +113,7 @@ var (
 	ResourceUnitInvalid = refusalOf("unit", "resource-unit-invalid",
 		"unit={value} is not the name of a systemd service: write its full name, as in nginx.service or pg@main.service")
 	ResourceUnitTemplate = refusalOf("unit", "resource-unit-template",
-		"unit={value} is a template: name one of its instances, as in {value2}")
+		"unit={value} is a template: name one of its instances, as in {example}")
 	ResourceUnitReserved     = refusalOf("unit", "resource-unit-reserved", "unit={value} is a part of the cluster software")
 	ClusterAddressNotMovable = phrase("cluster-address-not-movable",
 		"the cluster places its own address: to move it off a node, run `{action}`",

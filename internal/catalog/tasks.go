@@ -8,12 +8,12 @@ var (
 
 // Refusals about tasks and operations.
 var (
-	VMBusy           = phrase("vm-busy", "{vm} cannot be {participle} now: {activity}")
+	VMBusy           = phrase("vm-busy", "{vm} cannot be {act} now: {activity}")
 	NoSuchTask       = phrase("no-such-task", "there is no task {id}: see `{action}`", "task list")
 	TaskAlreadyEnded = phrase("task-already-ended", "{task} has already ended: see `{action}`", "task show {id}")
 	TaskInLastStep   = phrase("task-in-last-step",
 		"{task} has been in its last step for {lasted}, and can no longer be cancelled. {last_step_remedy}")
-	TaskNotCancellable    = phrase("task-not-cancellable", "{task} can no longer be cancelled: {because}")
+	TaskNotCancellable    = phrase("task-not-cancellable", "{task} can no longer be cancelled: {reason}")
 	TaskIDEnded           = phrase("task-id-ended", "task {id} has ended")
 	TaskCancelledBy       = phrase("task-cancelled-by", "{task} was cancelled by {user}")
 	TaskHasEnded          = phrase("task-has-ended", "{task} has ended{reason}")
@@ -42,7 +42,7 @@ var (
 	UserName           = phrase("user-name", "{user}")
 	TheCluster         = phrase("the-cluster", "the cluster")
 	TaskFacts          = phrase("task-facts", " (task {id}, begun by {by}, {progress})")
-	WaitOrCancel       = phrase("wait-or-cancel", "{text}. Wait for it, or cancel it with `{cancel}`")
+	WaitOrCancel       = phrase("wait-or-cancel", "{text}. Wait for it, or cancel it with `{command}`")
 	StepNotCancellable = phrase("step-not-cancellable", "{text}. That step cannot be cancelled. {last_step_remedy}")
 	WaitAMinute        = phrase("wait-a-minute", "{text}. Wait for it: it finishes within a minute if its node is healthy")
 	WaitForTask        = phrase("wait-for-task", "{text}. Wait for it")

@@ -46,7 +46,7 @@ var (
 		"the trash of {volume} cannot accept the current {vm}: delete that with `{action}` first",
 		"vm delete")
 	TrashEntryAmbiguous = phrase("trash-entry-ambiguous",
-		"the trash has several entries for {named:q}: name one by its ID. They are, the oldest first: {choices}")
+		"the trash has several entries for {given:q}: name one by its ID. They are, the oldest first: {choices}")
 	BaseCheckpointGone = phrase("base-checkpoint-gone",
 		"{entry} is based on the checkpoint {checkpoint}, which {vm} no longer has")
 	TrashedDisksLost = refusalOf("incomplete", "trashed-disks-lost",
@@ -86,6 +86,6 @@ var (
 	VolumeUnavailable    = phrase("volume-unavailable", "{volume} is not available on {node}")
 	TrashChoice          = phrase("trash-choice", "{id} ({entry}, on {volume})")
 	NoSuchTrashEntry     = phrase("no-such-trash-entry",
-		"the trash has no entry {named:q}: see `{action}`, and `{action2}` for what has expired",
+		"the trash has no entry {given:q}: see `{action}`, and `{action2}` for what has expired",
 		"trash list", "events")
 )

@@ -32,8 +32,8 @@ var (
 	UpdateResultMissing    = phrase("update-result-missing", "{node} has not reported the result of the command")
 	NoUpdate               = phrase("no-update", "no update is in progress")
 	NoStoppedUpdate        = phrase("no-stopped-update", "no update has stopped")
-	UpdateCommandNotDue    = phrase("update-command-not-due", "the command must not be started on node {node_name} now")
-	UpdateResultUnexpected = phrase("update-result-unexpected", "no result of a command is expected from node {node_name}")
+	UpdateCommandNotDue    = phrase("update-command-not-due", "the command must not be started on node {node} now")
+	UpdateResultUnexpected = phrase("update-result-unexpected", "no result of a command is expected from node {node}")
 )
 
 // Reasons and other parts of sentences about updates of the nodes.

@@ -9,7 +9,7 @@ var (
 	CloudInitTooLarge = refusalOf("cloud-init", "cloud-init-too-large",
 		"the cloud-init file has {count} bytes; at most {max_user_data} are allowed")
 	CloudInitFirstLine = refusalOf("cloud-init", "cloud-init-first-line",
-		"the cloud-init file begins with {first}, which cloud-init ignores: the first line of a configuration must be {cloud_config}")
+		"the cloud-init file begins with {line}, which cloud-init ignores: the first line of a configuration must be {cloud_config}")
 	CloudInitNotYaml    = refusalOf("cloud-init", "cloud-init-not-yaml", "the cloud-init file is not valid YAML: {cause}")
 	GatewayNeedsAddress = refusalOf("address", "gateway-needs-address",
 		"a gateway and name servers need an address: add --address, as in 192.0.2.10/24")
@@ -19,7 +19,7 @@ var (
 		"the gateway {gateway:q} is not an IP address, such as 192.0.2.1")
 	GatewayIsOwnAddress = refusalOf("gateway", "gateway-is-own-address", "the gateway {gateway} is the VM's own address")
 	GatewayOutside      = refusalOf("gateway", "gateway-outside",
-		"the gateway {gateway} is not in the network {masked} of the VM")
+		"the gateway {gateway} is not in the network {network} of the VM")
 	NameServerInvalid = refusalOf("dns", "name-server-invalid",
 		"the name server {name:q} is not an IP address, such as 192.0.2.53")
 	SSHKeysTooLarge = refusalOf("ssh-key", "ssh-keys-too-large",
@@ -37,7 +37,7 @@ var (
 	SettingRangeOrNone = phrase("setting-range-or-none", "{key} {number} must be between {min} and {max}, or 0 for none")
 	SettingRange       = phrase("setting-range", "{key} {number} must be between {min} and {max}")
 	SettingTooMany     = phrase("setting-too-many", "there are {count} {key}; at most {max} are allowed")
-	SettingNotAChoice  = phrase("setting-not-a-choice", "{key} {text:q} must be one of {words}")
+	SettingNotAChoice  = phrase("setting-not-a-choice", "{key} {text:q} must be one of {choices}")
 	SettingTooLong     = phrase("setting-too-long", "{key} has {count} bytes; at most {max} of UTF-8 are allowed")
 	CPUsAboveMaximum   = refusalOf("max-cpus", "cpus-above-maximum",
 		"cpus {cpus} is more than max_cpus {max_cpus}: raise that too (--max-cpus)")
@@ -49,9 +49,9 @@ var (
 		"dimms does not fit memory_mib and max_memory_mib: remove it from the settings")
 	NICModelInvalid = refusalOf("model", "nic-model-invalid", "the model {cause}")
 	NICAmbiguous    = phrase("nic-ambiguous",
-		"several of its NICs are connected to {text}: name one by its address, as in {all}")
+		"several of its NICs are connected to {text}: name one by its address, as in {nics}")
 	NoNics                 = phrase("no-nics", "it has no NICs")
-	NoSuchNIC              = phrase("no-such-nic", "it has no NIC {text:q}: its NICs are {all}")
+	NoSuchNIC              = phrase("no-such-nic", "it has no NIC {text:q}: its NICs are {nics}")
 	ChangeInvalid          = phrase("change-invalid", "the VM cannot be changed like this")
 	BusInvalid             = refusalOf("bus", "bus-invalid", "the bus {cause}")
 	AlreadyADisk           = phrase("already-a-disk", "{path} is already one of its disks")
@@ -68,12 +68,12 @@ var (
 		"{text:q} could be several of its disks: write the path as it is in {disk_paths}")
 	NoSuchVMDisk    = phrase("no-such-vm-disk", "it has no disk {text:q}: its disks are {disk_paths}")
 	DiskFileOutside = refusalOf("file", "disk-file-outside",
-		"{cause}: {named:q} is not a disk in its directory: move the file to {folder}, and give its name")
+		"{cause}: {given:q} is not a disk in its directory: move the file to {folder}, and give its name")
 	DiskFileMissing     = refusalOf("file", "disk-file-missing", "{cause}: there is no file {path:q} in {folder}")
 	DiskFormatAmbiguous = refusalOf("format", "disk-format-ambiguous",
 		"it has a qcow2 header, but a different file extension: give its format, qcow2 or raw")
 	DiskCannotShrink = refusalOf("size", "disk-cannot-shrink",
-		"it has {size_text}, and cannot shrink to {size2}: the data at its end would be lost")
+		"it has {size_now}, and cannot shrink to {wanted}: the data at its end would be lost")
 	DiskFileStays = phrase("disk-file-stays",
 		"the VM does not have {path} any more, but the file stays in its directory: {cause}")
 	DiskFileNotDeleted = phrase("disk-file-not-deleted",
@@ -104,7 +104,7 @@ var (
 	DiskNotTrashed         = phrase("disk-not-trashed", "{path} cannot be moved to the trash, and is unchanged: {cause}")
 	DirectoryNameTaken     = refusalOf("name", "directory-name-taken", "{cause}: {to}; choose another name")
 	DiskOutsideNotClonable = phrase("disk-outside-not-clonable",
-		"{vm} has a disk outside its directory, {beside}, which two VMs cannot share: move it into the directory first")
+		"{vm} has a disk outside its directory, {path}, which two VMs cannot share: move it into the directory first")
 	NoDriveForCloudInit = phrase("no-drive-for-cloud-init",
 		"both CD drives are in use, and there is no third one for cloud-init")
 	NameAlreadyInUse     = phrase("name-already-in-use", "the name is already in use")
@@ -112,11 +112,11 @@ var (
 	CreationWithoutDrive = phrase("creation-without-drive",
 		"{cause}: both CD drives are in use, and there is no third one for cloud-init")
 	InstallationISOInvalid = refusalOf("iso", "installation-iso-invalid", "the installation ISO image: {cause}")
-	ImageInvalid           = refusalOf("image", "image-invalid", "{cause}: the image {image}: {cause2}")
+	ImageInvalid           = refusalOf("image", "image-invalid", "{cause}: the image {image}: {reason}")
 	IopsRange              = refusalOf("max-iops", "iops-range",
 		"disks[{number}].max_iops {max_iops} must be between 1 and {highest_iops}, or 0 for no limit")
 	ThroughputRange = refusalOf("max-throughput", "throughput-range",
-		"disks[{number}].max_throughput of {number2} bytes per second must be between 64KiB/s and 1TiB/s, or 0 for no limit")
+		"disks[{index}].max_throughput of {rate} bytes per second must be between 64KiB/s and 1TiB/s, or 0 for no limit")
 	LimitsOfFirmwareDisk = phrase("limits-of-firmware-disk",
 		"disks[{number}] has the variables of the firmware, and cannot have limits")
 	QEMULacksDisk     = phrase("qemu-lacks-disk", "its QEMU does not have {path}")
@@ -143,10 +143,10 @@ var (
 		"the guest has locked its CD drive: eject it in the guest, or use --force")
 	ForeignMedium    = phrase("foreign-medium", "QEMU has {medium:q} in its drive, which Quorate did not insert")
 	RenameBreaksBase = phrase("rename-breaks-base",
-		"{cause}: a disk of {vm} is based on {inside}, and would not find it any more: make the disk independent with `qemu-img "+
+		"{cause}: a disk of {vm} is based on {base}, and would not find it any more: make the disk independent with `qemu-img "+
 			"rebase -b \"\"`")
 	RevivalBreaksBase = phrase("revival-breaks-base",
-		"its disk {path} is based on {path2}, which it would not have any more: restore it as {revival}")
+		"its disk {path} is based on {base}, which it would not have any more: restore it as {vm}")
 	IsATemplate         = phrase("is-a-template", "is a template")
 	TemplateCannotStart = phrase("template-cannot-start",
 		"{vm} {cause}, and cannot be started: create a VM from it with `{action}`",
@@ -157,7 +157,7 @@ var (
 	MachineTypeInvalid = refusalOf("machine-type", "machine-type-invalid",
 		"machine_type {machine_type:q} is not a machine type of QEMU, such as {default_machine_type}")
 	NotACPUModel = refusalOf("cpu", "not-a-cpu-model",
-		"cpu_model {cpumodel:q} is not a CPU model, such as {default_cpumodel}")
+		"cpu_model {cpu_model:q} is not a CPU model, such as {example}")
 	InitrdNeedsKernel = phrase("initrd-needs-kernel", "initrd and append need a kernel")
 	TooManyDisks      = phrase("too-many-disks", "there are {count} disks; at most {max_disks} are allowed")
 	NoBootDevice      = phrase("no-boot-device", "nothing to boot from: add a disk, an iso or a kernel")

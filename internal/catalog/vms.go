@@ -5,8 +5,8 @@ var (
 	JobFailed         = event("job-failed", warning, "{job} has failed on {node}: {cause}")
 	GroupAdded        = event("group-added", info, "{vm} is highly available, owned by {node}")
 	GroupRemoved      = event("group-removed", info, "{vm} is no longer highly available")
-	GroupWanted       = event("group-wanted", info, "{vm} will be {word}")
-	GroupMoved        = event("group-moved", byState, "{move}")
+	GroupWanted       = event("group-wanted", info, "{vm} will be {act:word}")
+	GroupMoved        = event("group-moved", byState, "{text}")
 	GroupState        = event("group-state", byState, "{vm} is {state:word} on {node}{reason}")
 	GroupRenamed      = event("group-renamed", info, "{old:vm} is now named {vm}")
 	GroupSaving       = event("group-saving", info, "{vm} is being saved")
@@ -14,7 +14,7 @@ var (
 	GroupNotSaved     = event("group-not-saved", warning, "{vm} was not saved: {reason}")
 	GroupSaved        = event("group-saved", info, "{vm} is saved, with {bytes} bytes of state on {volume}")
 	GroupNotMoved     = event("group-not-moved", warning, "{vm} continues on {node} instead: {cause}")
-	GroupMovedSaved   = event("group-moved.saved", info, "{move}")
+	GroupMovedSaved   = event("group-moved.saved", info, "{text}")
 	GroupStateRefused = event("group-state-refused", severe,
 		"the saved state of {vm} cannot be used, and is kept: {reason}. Try again with `{action}`, or discard it with "+
 			"`{action2}` to start from the disk",
@@ -23,7 +23,7 @@ var (
 		"{vm} starts from its disk, as after a loss of power: its saved state was already used, and the process that used it has ended")
 	GroupResumed       = event("group-resumed", info, "{vm} continues on {node} from its saved state")
 	GroupDiscarded     = event("group-discarded", byState, "the saved state of {vm} is discarded: it starts from its disk")
-	GroupWantedControl = event("group-wanted.control", info, "{vm} will be {participle}")
+	GroupWantedControl = event("group-wanted.control", info, "{vm} will be {act}")
 	GroupStateControl  = event("group-state.control", info, "{vm} is {state:word} on {node}{reason}")
 	MachineFilesLost   = event("machine-files-lost", severe,
 		"{vm} runs with files that were deleted, moved or replaced: {lost}. Do not stop it: a deleted disk exists only until "+
@@ -43,7 +43,7 @@ var (
 var (
 	StartFailed    = phrase("start-failed", "start {vm}: {cause}")
 	NodeEpochEnded = phrase("node-epoch-ended",
-		"epoch {node_epoch} of the node has ended: noded is {state:word} at epoch {node_epoch2}")
+		"epoch {epoch} of the node has ended: noded is {state:word} at epoch {current_epoch}")
 	QEMUHasNotResponded = phrase("qemu-has-not-responded", "QEMU has not responded")
 	GuestCannotContinue = phrase("guest-cannot-continue", "the guest cannot continue")
 	DetachFailed        = phrase("detach-failed", "detach the disks of a restore point from {vm}: {cause}")
@@ -57,13 +57,13 @@ var (
 	LinkOutsideStorage = phrase("link-outside-storage",
 		"{path} is a link to a file outside {storage}: name the file itself in {settings_path}")
 	OutsideUntrustedDirectory = phrase("outside-untrusted-directory",
-		"{lies} is outside the directory {folder}, whose settings can be written by users other than root: {chown_advice}")
+		"{path} is outside the directory {folder}, whose settings can be written by users other than root: {chown_advice}")
 	OutsideVMDirectory = phrase("outside-vm-directory", "it is outside the VM's directory")
 	InOtherVMDirectory = phrase("in-other-vm-directory", "it is in the directory of another VM or group")
 	DiskSharedWithVM   = phrase("disk-shared-with-vm",
 		"{vm} uses {disk}, and so does {other:vm}: copy that disk, and name the copy in {settings_path}")
 	IdentityDuplicate = phrase("identity-duplicate",
-		"{vm} has {both}, which {other:vm} has too: if it is a copy, `{action}` gives it a UUID and addresses of its own",
+		"{vm} has {identity}, which {other:vm} has too: if it is a copy, `{action}` gives it a UUID and addresses of its own",
 		"vm add {vm:sh} --new-identity")
 	LoadNotMeasured    = phrase("load-not-measured", "not measured yet")
 	ImageNameAmbiguous = phrase("image-name-ambiguous",
@@ -75,7 +75,7 @@ var (
 		"there is no image {name:q}: see `{action}`, and upload one with `{action2}`",
 		"media list", "media add FILE")
 	ImagePathRelative = phrase("image-path-relative",
-		"give an absolute path or the name of an uploaded image, not {named:q}")
+		"give an absolute path or the name of an uploaded image, not {given:q}")
 	NoSuchFileOnNode = phrase("no-such-file-on-node",
 		"there is no file {path} on {node}: give an existing file or an uploaded image (`{action}`)",
 		"media list")
@@ -83,8 +83,8 @@ var (
 		"the disks of {vm} are still being copied from {path}: wait for that (`{action}`)",
 		"task list")
 	ImageInUse = phrase("image-in-use",
-		"{path} is used by {names:vm}: eject it first with `{action}`",
-		"vm eject {names2:sh}")
+		"{path} is used by {vms:vm}: eject it first with `{action}`",
+		"vm eject {vm:sh}")
 	ImageMaybeInUse = phrase("image-maybe-in-use",
 		"VMs on {unknown} may use {path}, and their settings cannot be read now: see `{action}`",
 		"csv list")
@@ -97,7 +97,7 @@ var (
 	SaveNeedsSpace   = phrase("save-needs-space",
 		"{volume} has too little space: the state can be as large as the memory, {memory:MiB} MiB, and {free:MiB} MiB are free")
 	SavedStateDiscarded = phrase("saved-state-discarded", "its saved state {saved} was discarded in the meantime")
-	SavedStateUnfit     = phrase("saved-state-unfit", "its saved state cannot be restored here: {bad}")
+	SavedStateUnfit     = phrase("saved-state-unfit", "its saved state cannot be restored here: {reason}")
 	StartCancelled      = phrase("start-cancelled", "its start was cancelled")
 	VMStillStarting     = phrase("vm-still-starting", "a VM is still being started: {cause}")
 	NotUTF8             = phrase("not-utf8", "it is not UTF-8")
@@ -154,14 +154,14 @@ var (
 		"live-migrate {vm:sh}")
 	MoveCommandEmpty = phrase("move-command-empty", "the command to move {vm} names no node")
 	ControlMissing   = phrase("control-missing", "the command for {vm} says neither restart, reset, pause nor resume")
-	ControlNeedsVM   = phrase("control-needs-vm", "{vm} is not a VM: only a VM can be {participle}")
+	ControlNeedsVM   = phrase("control-needs-vm", "{vm} is not a VM: only a VM can be {act}")
 	ResumeItFirst    = phrase("resume-it-first", "{vm} is paused: run `{action}` first", "vm resume {vm:sh}")
 	PausedByFault    = phrase("paused-by-fault",
-		"{vm} cannot be {participle}, because a fault has paused it{reason}. It resumes by itself when that is repaired; "+
+		"{vm} cannot be {act}, because a fault has paused it{reason}. It resumes by itself when that is repaired; "+
 			"`{action}` cuts its power",
 		"vm stop {vm:sh} --hard")
 	ControlNeedsRunningVM = phrase("control-needs-running-vm",
-		"{vm} is not running (it is {state:word}), so it cannot be {participle}: start it with `{action}`",
+		"{vm} is not running (it is {state:word}), so it cannot be {act}: start it with `{action}`",
 		"vm start {vm:sh}")
 	ControlHasEnded = phrase("control-has-ended", "the {noun} of {vm} has ended")
 	IdentityRunning = phrase("identity-running",
@@ -256,7 +256,7 @@ var (
 		"the imported files are gone or changed: put them back, or import the VM again: {cause}")
 	CannotChangeNow = phrase("cannot-change-now", "{vm} cannot be changed now: {reason}")
 	MACAddressTaken = refusalOf("mac", "mac-address-taken",
-		"{other:vm} already has {both}: choose another address, or leave it out for a new one (`{action}`)",
+		"{other:vm} already has {mac}: choose another address, or leave it out for a new one (`{action}`)",
 		"vm show {other:vm:sh}")
 	MACAddressRunning = refusalOf("mac", "mac-address-running",
 		"{other:vm} still runs with {shared}: stop and start it first, or choose another address")
@@ -367,7 +367,7 @@ var (
 	NounGroup              = phrase("noun-group", "group")
 	NoSuchVolume           = phrase("no-such-volume", "there is no volume {volume:q}: see `{action}`", "csv list")
 	VMWasRemoved           = phrase("vm-was-removed", "the VM was removed")
-	ItWillBe               = phrase("it-will-be", "it will be {word}")
+	ItWillBe               = phrase("it-will-be", "it will be {act:word}")
 	AskedToKeepRunning     = phrase("asked-to-keep-running", "it was asked to keep running")
 	AskedToRun             = phrase("asked-to-run", "the VM was asked to run")
 	LostWithNode           = phrase("lost-with-node", "it was lost with its node")
@@ -383,7 +383,7 @@ var (
 	CouldNotContinue       = phrase("could-not-continue", "it could not continue on {node}: {reason}")
 	AdministratorRequested = phrase("administrator-requested", "an administrator requested it")
 	ParticiplePaused       = phrase("participle-paused", "paused")
-	BeingDone              = phrase("being-done", "being {participle}")
+	BeingDone              = phrase("being-done", "being {act}")
 	AskedToResume          = phrase("asked-to-resume", "the VM was asked to resume")
 	OnRequest              = phrase("on-request", "on request")
 	ByCuttingPower         = phrase("by-cutting-power", "by cutting its power")
@@ -411,7 +411,7 @@ var (
 	QEMUSilent             = phrase("qemu-silent", "QEMU has not answered")
 	DiskSilent             = phrase("disk-silent", "its disk has not answered")
 	GuestAgentSilent       = phrase("guest-agent-silent", "its guest agent has not answered")
-	ServiceNotWatchable    = phrase("service-not-watchable", "{service} cannot be watched: {blind}")
+	ServiceNotWatchable    = phrase("service-not-watchable", "{service} cannot be watched: {reason}")
 	ServiceUnhealthy       = phrase("service-unhealthy", "{service} has been unhealthy")
 	ButDisarmed            = phrase("but-disarmed", "; the cluster is disarmed")
 	ButWatchLimit          = phrase("but-watch-limit",

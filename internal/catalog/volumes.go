@@ -49,7 +49,7 @@ var (
 // Refusals about disks and volumes.
 var (
 	DiskNotInCluster    = phrase("disk-not-in-cluster", "there is no disk {settings:q}")
-	LUNIdentityDiffers  = phrase("lun-identity-differs", "{url} is the LUN {id:q}, not {id2:q}")
+	LUNIdentityDiffers  = phrase("lun-identity-differs", "{url} is the LUN {id:q}, not {expected:q}")
 	DiskWithoutIdentity = phrase("disk-without-identity",
 		"the disk has no identity (VPD page 0x83): the SAN must give it one")
 	DiskClaimWithoutID = phrase("disk-claim-without-id", "the claim on {disk} has no id")
@@ -78,8 +78,8 @@ var (
 	CoordinatorKeyRemains = phrase("coordinator-key-remains",
 		"{node} coordinated {volume}, and its key has not been removed from the LUN yet")
 	ReportOfEndedEpoch = phrase("report-of-ended-epoch",
-		"the report of node {node_name} is from epoch {node_epoch}, which has ended")
-	VolumeOpenedAgain      = phrase("volume-opened-again", "{volume} was opened again since node {node_name} closed it")
+		"the report of node {node} is from epoch {epoch}, which has ended")
+	VolumeOpenedAgain      = phrase("volume-opened-again", "{volume} was opened again since node {node} closed it")
 	VolumeGrowthImpossible = phrase("volume-growth-impossible",
 		"{volume} cannot have grown from {from} to {to} bytes on a LUN of {lun}")
 	VolumeIsDirectory = phrase("volume-is-directory",
@@ -118,7 +118,7 @@ var (
 	NewCoordinatorWithoutPath = refusalOf("to", "new-coordinator-without-path",
 		"{node} has lost its path to {volume} and cannot coordinate it")
 	ReleaseOfEndedEpoch = phrase("release-of-ended-epoch",
-		"the release by node {node_name} is of epoch {node_epoch}, which has ended")
+		"the release by node {node} is of epoch {epoch}, which has ended")
 	NoCoordinatorMove = phrase("no-coordinator-move", "no move of the coordinator of {volume} is in progress")
 	UnmapOfDirectory  = phrase("unmap-of-directory",
 		"{volume} is in {directory}: trim that file system with its own tools")
@@ -138,11 +138,11 @@ var (
 	VolumeNotMoved         = phrase("volume-not-moved",
 		"{volume} was not moved: {node} coordinates it; see `{action}`",
 		"events")
-	DirectoryTestInvalid = phrase("directory-test-invalid", "{test:q} in {path:q} is not a valid directory test")
+	DirectoryTestInvalid = phrase("directory-test-invalid", "{given:q} in {path:q} is not a valid directory test")
 	GrowOfDirectory      = phrase("grow-of-directory",
 		"{volume} is in {directory}: enlarge that file system with its own tools; Quorate then notices it")
 	LUNSizesDiffer = phrase("lun-sizes-differ",
-		"{node} sees {lun_size} bytes of the LUN of {volume}, but {other:node} sees {lun_size2}: first make the SAN present the "+
+		"{node} sees {bytes} bytes of the LUN of {volume}, but {other:node} sees {other_bytes}: first make the SAN present the "+
 			"full size to every node")
 	RateWithoutUnmap = refusalOf("rate", "rate-without-unmap",
 		"a rate applies only if the return of free space is switched on")
@@ -176,7 +176,7 @@ var (
 	KeepVolumeAdvice     = refusalOf("keep", "keep-volume-advice", "{cause}. To add the volume that is on it, use --keep")
 	DirectoryNotAbsolute = refusalOf("directory", "directory-not-absolute",
 		"use the path at which all nodes have the directory mounted: {dir:q} is not an absolute path, or is too long")
-	DirectoryFileSystemsDiffer = phrase("directory-file-systems-differ", "the directory is on {kind} there, but on {kind2} here")
+	DirectoryFileSystemsDiffer = phrase("directory-file-systems-differ", "the directory is on {kind} there, but on {other_kind} here")
 	DirectoryWithDiskOptions   = refusalOf("keep", "directory-with-disk-options",
 		"a directory is used as it is: omit the disk, --keep and --force")
 	DiskCreationFailed = phrase("disk-creation-failed", "create the disk {resource}: {cause}")
@@ -223,7 +223,7 @@ var (
 	MaintenanceWasEnded        = phrase("maintenance-was-ended", "the maintenance of its volume was ended")
 	ListStartedAgain           = phrase("list-started-again", "started again")
 	LostItsPath                = phrase("lost-its-path", "{node} has lost its path to it")
-	CoordinatorsUneven         = phrase("coordinators-uneven", "{node} coordinates {from} volumes, {node2:node} {count}")
+	CoordinatorsUneven         = phrase("coordinators-uneven", "{node} coordinates {count} volumes, {other_node:node} {other_count}")
 	NotSavedKeepsRunning       = phrase("not-saved-keeps-running", "{vm} was not saved, and keeps running: {not_saved}")
 	VMsNotOffYet               = phrase("vms-not-off-yet", "these VMs are not off yet: {vms:vm}")
 	NotFencedYet               = phrase("not-fenced-yet", "{node} is not fenced yet")
