@@ -66,9 +66,10 @@ var pure = map[string][]string{
 
 	"resources/vm/appliance": {"quorate/internal/edited", "quorate/internal/charset"},
 
-	"internal/quantity": {"golang.org/x/text/unicode/norm"},
+	"internal/quantity": {"golang.org/x/text/unicode/norm", "quorate/internal/sizetext"},
+	"internal/sizetext": nil,
 	"internal/shell":    nil,
-	"internal/message":  {"quorate/internal/shell", "quorate/internal/quantity"},
+	"internal/message":  {"quorate/internal/shell", "quorate/internal/sizetext"},
 	"internal/catalog":  nil,
 
 	"cluster/internal/notes": {"quorate/cluster/clusterpb", "quorate/internal/message/messagepb"},

@@ -9,6 +9,9 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/access/accesspb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/rpcerr"
 )
 
 // Guard passes a request to services if the access rules allow it, with the caller in the context. It decides
@@ -23,7 +26,7 @@ func Guard(services http.Handler, who func(*http.Request) (Caller, error)) http.
 		}
 		caller, err := who(r)
 		if err == nil && !caller.allowedBy(allowed) {
-			err = connect.NewError(connect.CodePermissionDenied, refusal(r.URL.Path, allowed, caller))
+			err = rpcerr.WithCode(connect.NewError(connect.CodePermissionDenied, refusal(r.URL.Path, allowed, caller)))
 		}
 		if err != nil {
 			_ = refusals.Write(w, r, err)
@@ -83,15 +86,14 @@ func refusal(procedure string, allowed *accesspb.Callers, caller Caller) error {
 	}
 	name := procedure[strings.LastIndex(procedure, "/")+1:]
 	if caller.HighestRole().allowedBy(allowed) {
-		return fmt.Errorf("%s is not allowed for %s: it needs the role for the whole cluster, not for a tag", name, caller)
+		return catalog.CallNeedsClusterRole.Err(name, caller)
 	}
 	if caller.IsUser() && Administrator.allowedBy(allowed) {
-		needs := "operator or admin"
+		needs := []string{"operator", "admin"}
 		if !Operator.allowedBy(allowed) {
-			needs = "admin"
+			needs = []string{"admin"}
 		}
-		return fmt.Errorf("%s is not allowed for %s, only for users with the role %s: "+
-			"ask root on a node, who gives roles with `clusterctl user add`", name, caller, needs)
+		return catalog.CallNeedsRole.Err(name, caller, message.ListOf(needs, " or "))
 	}
 	var may []string
 	for _, role := range []Role{Root, Node, Creator, Administrator} {

@@ -221,3 +221,15 @@ func (d *desk) wantFieldOfFlag(form url.Values, field string, flags []string) {
 		d.t.Errorf("the field %q of %s sets --%s: give it that Flag", field, form.Get("do"), flags[0])
 	}
 }
+
+func TestMistypedSizeIsRefusedInTheUsersLanguage(t *testing.T) {
+	c, s := serve(t, &fake{})
+	b := browser(t, c, s, "anna")
+	send(t, b, s.URL+"/language", url.Values{"language": {"ru"}})
+	_, page := read(t, b, s.URL+"/wizard?do=machine")
+	form := untouchedForm(page)
+	maps.Copy(form, url.Values{"name": {"web1"}, "volume": {"Volume1"}, "memory": {"много"}, "step": {"check"}})
+	if fault := faultTag.FindString(send(t, b, s.URL+"/wizard", form)); !strings.Contains(fault, "не размер") {
+		t.Errorf("the form has the error %q, want one in Russian", fault)
+	}
+}

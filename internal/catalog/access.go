@@ -306,6 +306,11 @@ var (
 		"{waits}. Old and new certificates are both valid until then: solve the problem, and run `{action}` again",
 		"trust rotate")
 	NewCertificateDamaged = phrase("new-certificate-damaged", "the new certificate is damaged")
+	CallNeedsClusterRole  = phrase("call-needs-cluster-role",
+		"{call} is not allowed for {caller}: it needs the role for the whole cluster, not for a tag")
+	CallNeedsRole = phrase("call-needs-role",
+		"{call} is not allowed for {caller}, only for users with the role {roles:word}: ask root on a node, who gives roles with `{action}`",
+		"user add")
 )
 
 // Reasons and other parts of sentences about users, roles, quotas and certificates.

@@ -4,9 +4,11 @@
 package choice
 
 import (
-	"fmt"
 	"strings"
 	"unicode"
+
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // maxWord is the maximum length of a word that is checked for similarity, in bytes.
@@ -31,12 +33,12 @@ func Of(text string, words []string) (string, error) {
 	if len(text) > maxWord {
 		text = strings.ToValidUTF8(text[:maxWord], "") + "…"
 	}
-	err := fmt.Errorf("%q is not one of %s", text, strings.Join(words, ", "))
+	err := catalog.NotOneOfTheWords.Err(text, message.ListOf(words, ", "))
 	if len(words) == 2 {
-		err = fmt.Errorf("%q is neither %s nor %s", text, words[0], words[1])
+		err = catalog.NeitherWord.Err(text, words[0], words[1])
 	}
 	if near := Nearest(text, words); near != "" {
-		err = fmt.Errorf("%w: did you mean %s?", err, near)
+		err = catalog.DidYouMean.Err(err, near)
 	}
 	return "", err
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"quorate/internal/quantity"
+	"quorate/internal/sizetext"
 )
 
 // Definition is what the catalogue says about one code.
@@ -161,7 +161,7 @@ func valueOf(declared Type, x any) (v Value, english string) {
 	case declared == typeMiB:
 		v.Type, v.Number = TypeSize, v.Number<<20
 	case declared == TypeSize && v.Type == TypeNumber:
-		v.Type, v.Text = TypeSize, quantity.Text(v.Number)
+		v.Type, v.Text = TypeSize, sizetext.Of(v.Number)
 	case declared != "" && v.Type == TypeText:
 		v.Type = declared
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"quorate/internal/catalog"
 )
 
 // timestampLayouts are the accepted layouts that include a date. The last ones are European.
@@ -31,14 +33,14 @@ func Moment(text string, now time.Time) (time.Time, error) {
 	for _, form := range timestampLayouts {
 		at, err := time.ParseInLocation(form, strings.ToUpper(clean), now.Location())
 		if err == nil && at.After(now) {
-			return time.Time{}, fmt.Errorf("%s is in the future: it is %s now", quoteInput(text), now.Format("2006-01-02 15:04"))
+			return time.Time{}, catalog.MomentInFuture.Err(shortened(text), now.Format("2006-01-02 15:04"))
 		}
 		if err == nil {
 			return at, nil
 		}
 	}
 	if strings.Contains(clean, ":") || strings.Count(clean, "-") > 1 || strings.Count(clean, ".") > 1 {
-		return time.Time{}, fmt.Errorf("%s is not a time: write it as in 17:30 or \"2026-12-24 17:30\"", quoteInput(text))
+		return time.Time{}, catalog.NotAMoment.Err(shortened(text))
 	}
 	ago, err := Time(text)
 	if err != nil {

@@ -1,9 +1,10 @@
 package quantity
 
 import (
-	"fmt"
 	"regexp"
 	"strconv"
+
+	"quorate/internal/catalog"
 )
 
 var percentForm = regexp.MustCompile(`^\+?([0-9]+) ?%?$`)
@@ -16,11 +17,11 @@ func Percent(text string) (uint32, error) {
 	}
 	m := percentForm.FindStringSubmatch(clean)
 	if m == nil {
-		return 0, fmt.Errorf("%s is not a percentage: write a whole number, as in 80%%", quoteInput(text))
+		return 0, catalog.NotAPercentage.Err(shortened(text))
 	}
 	n, err := strconv.ParseUint(m[1], 10, 32)
 	if err != nil {
-		return 0, fmt.Errorf("%s is too large for a percentage: write it as in 80%%", quoteInput(text))
+		return 0, catalog.PercentageTooLarge.Err(shortened(text))
 	}
 	return uint32(n), nil
 }

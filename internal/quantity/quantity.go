@@ -9,30 +9,31 @@ package quantity
 
 import (
 	"errors"
-	"fmt"
 	"regexp"
 	"strings"
 	"unicode"
 
 	"golang.org/x/text/unicode/norm"
+
+	"quorate/internal/catalog"
 )
 
 // maxLength is the maximum length of the input, in bytes.
 const maxLength = 128
 
-// quoteInput quotes text for an error message, truncating it if it is too long.
-func quoteInput(text string) string {
+// shortened returns the input as an error may show it.
+func shortened(text string) string {
 	if len(text) > maxLength {
 		text = strings.ToValidUTF8(text[:maxLength/4], "") + "…"
 	}
-	return fmt.Sprintf("%q", text)
+	return text
 }
 
 // normalize converts text to ordinary spaces, digits and letters. Pasted text can contain non-breaking and
 // thin spaces, full-width digits and invisible characters.
 func normalize(text string) (string, error) {
 	if len(text) > maxLength {
-		return "", fmt.Errorf("%s is too long: write only a number and its unit", quoteInput(text))
+		return "", catalog.QuantityTooLong.Err(shortened(text))
 	}
 	text = strings.Map(func(r rune) rune {
 		switch {

@@ -1,9 +1,10 @@
 package quantity
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
+
+	"quorate/internal/catalog"
 )
 
 var (
@@ -21,11 +22,11 @@ func Rate(text string) (int64, error) {
 		return 0, err
 	}
 	amount := perSecond.ReplaceAllString(clean, "")
-	return parseAmount(text, amount, "100MiB/s or 1Gbit/s", plainRate, func(unit string) (float64, error) {
+	return parseAmount(text, amount, catalog.ExamplesOfRates.With(), plainRate, func(unit string) (float64, error) {
 		if amount != clean {
 			if lowercaseUnit.MatchString(unit) {
 				prefix := strings.ToUpper(unit[:1]) + unit[1:len(unit)-1]
-				return 0, fmt.Errorf("%s may mean bits or bytes: write %sbit/s or %sB/s", quoteInput(text), prefix, prefix)
+				return 0, catalog.BitsOrBytes.Err(shortened(text), prefix)
 			}
 			if len(unit) > 1 && strings.HasSuffix(unit, "b") {
 				unit += "it"

@@ -2,11 +2,13 @@ package quantity
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"math/big"
 	"regexp"
 	"strings"
+
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // Kind says what a size measures, which determines the meaning of a unit such as GB.
@@ -43,13 +45,14 @@ func Size(text string, kind Kind) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return parseAmount(text, clean, "20GiB, 500MB or 1.5TiB", plainBytes, func(unit string) (float64, error) { return bytesOf(unit, kind) })
+	return parseAmount(text, clean, catalog.ExamplesOfSizes.With(), plainBytes,
+		func(unit string) (float64, error) { return bytesOf(unit, kind) })
 }
 
 // parseAmount parses clean, the normalized form of text. least is the smallest number that is accepted
 // without a unit, and bytes returns the size of a unit.
-func parseAmount(text, clean, as string, least int64, bytes func(unit string) (float64, error)) (int64, error) {
-	no := fmt.Errorf("%s is not a size: write it as in %s", quoteInput(text), as)
+func parseAmount(text, clean string, as message.Text, least int64, bytes func(unit string) (float64, error)) (int64, error) {
+	no := catalog.NotASize.Err(shortened(text), as)
 	m := sizeForm.FindStringSubmatch(latin.Replace(clean))
 	if m == nil {
 		return 0, no
@@ -64,7 +67,7 @@ func parseAmount(text, clean, as string, least int64, bytes func(unit string) (f
 	value, err := number(m[1])
 	var two *ambiguousError
 	if errors.As(err, &two) {
-		return 0, fmt.Errorf("%s is ambiguous: write %s%s or %s%s", quoteInput(text), two.fraction, unit, two.whole, unit)
+		return 0, catalog.NumberAmbiguous.Err(shortened(text), two.fraction+unit, two.whole+unit)
 	}
 	r, ok := new(big.Rat).SetString(value)
 	if err != nil || !ok {
@@ -73,9 +76,9 @@ func parseAmount(text, clean, as string, least int64, bytes func(unit string) (f
 	r.Mul(r, new(big.Rat).SetFloat64(factor))
 	switch {
 	case r.Cmp(big.NewRat(math.MaxInt64, 1)) >= 0:
-		return 0, fmt.Errorf("%s is not a possible size: write it as in %s", quoteInput(text), as)
+		return 0, catalog.SizeImpossible.Err(shortened(text), as)
 	case unit == "" && r.Sign() > 0 && r.Cmp(big.NewRat(least, 1)) < 0:
-		return 0, fmt.Errorf("%s has no unit: write %sMiB or %sGiB", quoteInput(text), value, value)
+		return 0, catalog.SizeWithoutUnit.Err(shortened(text), value)
 	}
 	r.Add(r, big.NewRat(1, 2)) // round to whole bytes
 	return new(big.Int).Quo(r.Num(), r.Denom()).Int64(), nil

@@ -2,11 +2,12 @@ package quantity
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"regexp"
 	"strings"
 	"time"
+
+	"quorate/internal/catalog"
 )
 
 var (
@@ -50,12 +51,12 @@ func Time(text string) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	no := fmt.Errorf("%s is not a time: write it as in 90s, 30m, 1h30m or 2d", quoteInput(text))
+	no := catalog.NotADuration.Err(shortened(text))
 	switch {
 	case strings.Trim(clean, "0") == "" && clean != "":
 		return 0, nil
 	case bare.MatchString(clean):
-		return 0, fmt.Errorf("%s has no unit: write %ss, %sm or %sh", quoteInput(text), clean, clean, clean)
+		return 0, catalog.DurationWithoutUnit.Err(shortened(text), clean)
 	case !timeForm.MatchString(clean):
 		return 0, no
 	}
@@ -68,14 +69,14 @@ func Time(text string) (time.Duration, error) {
 		}
 		var two *ambiguousError
 		if errors.As(err, &two) {
-			return 0, fmt.Errorf("%s is ambiguous: write %s%s or %s%s", quoteInput(text), two.fraction, part[2], two.whole, part[2])
+			return 0, catalog.NumberAmbiguous.Err(shortened(text), two.fraction+part[2], two.whole+part[2])
 		}
 		d, bad := time.ParseDuration(value + unit.name)
 		switch {
 		case err != nil || !known || strings.ContainsAny(value, "eE"):
 			return 0, no
 		case bad != nil || d > (math.MaxInt64-sum)/unit.many:
-			return 0, fmt.Errorf("%s is longer than possible: write it as in 30m or 2d", quoteInput(text))
+			return 0, catalog.DurationImpossible.Err(shortened(text))
 		}
 		sum += d * unit.many
 	}

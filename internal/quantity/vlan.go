@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"quorate/internal/catalog"
 )
 
 // MaxVLAN is the highest VLAN ID. IEEE 802.1Q-2018, 9.6 reserves 0 and 4095.
@@ -24,7 +26,7 @@ func VLAN(text string) (uint32, error) {
 	case err != nil || len(ids) == 0:
 		return 0, err
 	case len(ids) > 1:
-		return 0, fmt.Errorf("%s names several VLANs: write one number from 1 to %d", quoteInput(text), MaxVLAN)
+		return 0, catalog.SeveralVlans.Err(shortened(text), MaxVLAN)
 	}
 	return ids[0], nil
 }
@@ -36,7 +38,7 @@ func VLANs(text string) ([]uint32, error) {
 	for _, field := range vlanSeparators.Split(vlanDash.ReplaceAllString(text, "-"), -1) {
 		item, err := normalize(field)
 		if err != nil {
-			return nil, fmt.Errorf("%s is not a list of VLANs: write it as in 10-30,40", quoteInput(text))
+			return nil, catalog.NotAVLANList.Err(shortened(text))
 		}
 		if item != "" {
 			items = append(items, strings.ToLower(item))
@@ -44,7 +46,7 @@ func VLANs(text string) ([]uint32, error) {
 	}
 	switch strings.Join(items, ",") {
 	case "":
-		return nil, fmt.Errorf("%s names no VLAN: write numbers from 1 to %d, or none", quoteInput(text), MaxVLAN)
+		return nil, catalog.VLANListEmpty.Err(shortened(text), MaxVLAN)
 	case "none", "0":
 		return nil, nil
 	case "all":
@@ -76,16 +78,16 @@ func vlanRange(item string) (first, last int, err error) {
 		to = from
 	}
 	if !digitsOnly.MatchString(from) || !digitsOnly.MatchString(to) {
-		return 0, 0, fmt.Errorf("%s is not a VLAN: write a number from 1 to %d, or a list such as 10-30,40", quoteInput(item), MaxVLAN)
+		return 0, 0, catalog.NotAVLANNumber.Err(shortened(item), MaxVLAN)
 	}
 	var ends [2]int
 	for i, text := range []string{from, to} {
 		if ends[i], err = strconv.Atoi(text); err != nil || ends[i] < 1 || ends[i] > MaxVLAN {
-			return 0, 0, fmt.Errorf("there is no VLAN %s: VLANs are numbered from 1 to %d", text, MaxVLAN)
+			return 0, 0, catalog.NoSuchVLANNumber.Err(text, MaxVLAN)
 		}
 	}
 	if ends[0] > ends[1] {
-		return 0, 0, fmt.Errorf("the range of VLANs %s is reversed: write %d-%d", item, ends[1], ends[0])
+		return 0, 0, catalog.VLANRangeReversed.Err(item, ends[1], ends[0])
 	}
 	return ends[0], ends[1], nil
 }

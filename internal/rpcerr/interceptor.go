@@ -6,7 +6,7 @@ import (
 	"connectrpc.com/connect"
 )
 
-// Codes is an interceptor that sends the code of each error of a handler (withCode). It must be the outermost one, since others
+// Codes is an interceptor that sends the code of each error of a handler (WithCode). It must be the outermost one, since others
 // reword errors.
 type Codes struct{}
 
@@ -14,7 +14,7 @@ type Codes struct{}
 func (Codes) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
 		res, err := next(ctx, r)
-		return res, withCode(err)
+		return res, WithCode(err)
 	}
 }
 
@@ -25,5 +25,5 @@ func (Codes) WrapStreamingClient(next connect.StreamingClientFunc) connect.Strea
 
 // WrapStreamingHandler implements connect.Interceptor.
 func (Codes) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return func(ctx context.Context, conn connect.StreamingHandlerConn) error { return withCode(next(ctx, conn)) }
+	return func(ctx context.Context, conn connect.StreamingHandlerConn) error { return WithCode(next(ctx, conn)) }
 }

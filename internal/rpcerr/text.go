@@ -33,9 +33,9 @@ func textOfCall(call *connect.Error) message.Text {
 // maxDetail limits the code and the values of an error, in bytes. With gRPC they travel in a header, whose size clients limit.
 const maxDetail = 4 << 10
 
-// withCode returns the error of a call with the code of its message as a detail, so that the code reaches the caller. It drops the
+// WithCode returns the error of a call with the code of its message as a detail, so that the code reaches the caller. It drops the
 // code of an earlier message.
-func withCode(err error) error {
+func WithCode(err error) error {
 	call, isCall := err.(*connect.Error) //nolint:errorlint // connect sends a wrapped one without the context around it
 	if !isCall {
 		return err

@@ -1,0 +1,30 @@
+package catalog
+
+// Refusals about numbers and words as people type them.
+var (
+	MomentInFuture      = phrase("moment-in-future", "{given:q} is in the future: it is {now} now")
+	NotAMoment          = phrase("not-a-moment", "{given:q} is not a time: write it as in 17:30 or \"2026-12-24 17:30\"")
+	NotAPercentage      = phrase("not-a-percentage", "{given:q} is not a percentage: write a whole number, as in 80%")
+	PercentageTooLarge  = phrase("percentage-too-large", "{given:q} is too large for a percentage: write it as in 80%")
+	QuantityTooLong     = phrase("quantity-too-long", "{given:q} is too long: write only a number and its unit")
+	BitsOrBytes         = phrase("bits-or-bytes", "{given:q} may mean bits or bytes: write {amount}bit/s or {amount}B/s")
+	NotASize            = phrase("not-a-size", "{given:q} is not a size: write it as in {examples}")
+	NumberAmbiguous     = phrase("number-ambiguous", "{given:q} is ambiguous: write {fraction} or {whole}")
+	SizeImpossible      = phrase("size-impossible", "{given:q} is not a possible size: write it as in {examples}")
+	SizeWithoutUnit     = phrase("size-without-unit", "{given:q} has no unit: write {amount}MiB or {amount}GiB")
+	NotADuration        = phrase("not-a-duration", "{given:q} is not a time: write it as in 90s, 30m, 1h30m or 2d")
+	DurationWithoutUnit = phrase("duration-without-unit", "{given:q} has no unit: write {amount}s, {amount}m or {amount}h")
+	DurationImpossible  = phrase("duration-impossible", "{given:q} is longer than possible: write it as in 30m or 2d")
+	SeveralVlans        = phrase("several-vlans", "{given:q} names several VLANs: write one number from 1 to {max}")
+	NotAVLANList        = phrase("not-a-vlan-list", "{given:q} is not a list of VLANs: write it as in 10-30,40")
+	VLANListEmpty       = phrase("vlan-list-empty", "{given:q} names no VLAN: write numbers from 1 to {max}, or none")
+	NotAVLANNumber      = phrase("not-a-vlan-number",
+		"{given:q} is not a VLAN: write a number from 1 to {max}, or a list such as 10-30,40")
+	NoSuchVLANNumber  = phrase("no-such-vlan-number", "there is no VLAN {given}: VLANs are numbered from 1 to {max}")
+	VLANRangeReversed = phrase("vlan-range-reversed", "the range of VLANs {given} is reversed: write {low}-{high}")
+	ExamplesOfSizes   = phrase("examples-of-sizes", "20GiB, 500MB or 1.5TiB")
+	ExamplesOfRates   = phrase("examples-of-rates", "100MiB/s or 1Gbit/s")
+	NotOneOfTheWords  = phrase("not-one-of-the-words", "{given:q} is not one of {choices}")
+	NeitherWord       = phrase("neither-word", "{given:q} is neither {one} nor {other}")
+	DidYouMean        = phrase("did-you-mean", "{cause}: did you mean {nearest}?")
+)
