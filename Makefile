@@ -132,14 +132,13 @@ race: test-deps ## the packages with goroutines under the race detector, without
 	$(RUNNER) -- -race $(RACE_FLAGS) -vet=off -p=3 -parallel=4 -timeout=40m $(CONCURRENT)
 
 .PHONY: check
-check: test-deps ## format, vet, lint, types of scripts, accessibility, import directions, package docs, generated code
+check: test-deps ## format, lint with the checks of go vet, types of scripts, accessibility, import directions, package docs, generated code
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not formatted:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
-	$(GO) vet ./...
-	$(GO) test -count=1 ./test
+	$(GO) test -count=1 -vet=off ./test
 	@$(MAKE) --no-print-directory fresh
-	$(GO) run $(LINT) run ./...
+	GOGC=300 $(GO) run $(LINT) run ./...
 	cd cluster/console/web && npm run --silent check
-	QUORATE_ALL=1 $(GO) test -count=1 ./cluster/console -run TestPagesAreAccessible
+	QUORATE_ALL=1 $(GO) test -count=1 -vet=off ./cluster/console -run TestPagesAreAccessible
 
 .PHONY: sim
 sim: ## simulate clusters: the fixed seeds, or SEED=n with its event log
@@ -147,8 +146,8 @@ sim: ## simulate clusters: the fixed seeds, or SEED=n with its event log
 
 .PHONY: sim-mutants
 sim-mutants: ## inject one bug at a time into the product: the simulator must detect each
-	$(GO) test -tags mutants ./test/sim -run TestMutantsAreCaught -v -timeout 60m
-	$(GO) test -tags mutants ./cluster/api -run TestMutantsAreCaught -v
+	$(GO) test -vet=off -tags mutants ./test/sim -run TestMutantsAreCaught -v -timeout 60m
+	$(GO) test -vet=off -tags mutants ./cluster/api -run TestMutantsAreCaught -v
 
 # The decision logic is pure, and is covered by its own tests and by the simulator's fixed seeds.
 PURE  := ./cluster ./quorum ./migration ./csv ./csv/volume ./resources

@@ -15,6 +15,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/testkit/skip"
 	"quorate/resources"
 	"quorate/resources/vm"
 )
@@ -133,6 +134,7 @@ func inputsRig(t *testing.T) (*mediaRig, inputs) {
 
 // TestImportIsRightOrRefused checks that each input gives exactly its disks, or is refused with the reason and leaves nothing behind.
 func TestImportIsRightOrRefused(t *testing.T) {
+	skip.IfShort(t)
 	r, in := inputsRig(t)
 	for n, c := range importCases {
 		q := &apipb.VmImportRequest{Name: fmt.Sprint("case", n), MemoryMib: 64}

@@ -23,6 +23,7 @@ import (
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/fullfs"
+	"quorate/internal/testkit/skip"
 	"quorate/resources/vm"
 )
 
@@ -262,6 +263,7 @@ var trials = map[string]func(t *testing.T, s vmSource) error{
 }
 
 func TestEverySourceOfAVM(t *testing.T) {
+	skip.IfShort(t)
 	skipWithoutQEMUImg(t)
 	for _, s := range vmSources {
 		for name, trial := range trials {

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/console/internal/ui"
+	"quorate/internal/testkit/skip"
 )
 
 // formCase is one use of a wizard: the user opens its link, changes some fields, and confirms.
@@ -275,6 +276,7 @@ func equippedFake() *fake {
 
 // TestFormsSendWhatTheirCommandsSay checks the command that each form shows, and the request that it then sends.
 func TestFormsSendWhatTheirCommandsSay(t *testing.T) {
+	skip.IfShort(t)
 	for _, test := range slices.Concat(protectionForms, placementForms, clusterForms, storageForms, serviceForms) {
 		t.Run(test.link, func(t *testing.T) {
 			f := equippedFake()

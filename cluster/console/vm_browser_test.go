@@ -79,6 +79,7 @@ func TestUploadResumes(t *testing.T) {
 
 // TestSelectionSurvivesSearch selects VMs from two searches and moves them. Then it resets one from the menu of its page.
 func TestSelectionSurvivesSearch(t *testing.T) {
+	skip.IfShort(t)
 	f := &fake{large: 62}
 	c, s := serve(t, f)
 	b := signedIn(t, c, s)

@@ -17,6 +17,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/signin/credential"
 	"quorate/cluster/options"
+	"quorate/internal/testkit/skip"
 	"quorate/internal/testkit/wait"
 )
 
@@ -89,6 +90,7 @@ func TestCredentialsAreShownNowhereWithServer(t *testing.T) {
 }
 
 func TestUsersAndDirectoriesAreRestored(t *testing.T) {
+	skip.IfShort(t)
 	old, next := withAccounts(t, soleMember(t)), withAccounts(t, soleMember(t))
 	old.addUser("anna", "operator:web")
 	old.addProvider()

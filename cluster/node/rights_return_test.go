@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/testkit/skip"
 )
 
 func (a *accountNode) restoreSettings(file []byte, passphrase string) (texts string) {
@@ -30,6 +31,7 @@ func (a *accountNode) restoreSettings(file []byte, passphrase string) (texts str
 }
 
 func TestRestoreBringsBackNoRemovedAccess(t *testing.T) {
+	skip.IfShort(t)
 	const passphrase = "a passphrase"
 	old, next := withAccounts(t, soleMember(t)), withAccounts(t, soleMember(t))
 	old.addUser("anna", "admin")

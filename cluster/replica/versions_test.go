@@ -67,7 +67,11 @@ func TestReaderDelaysNoCommitAndNoOtherReader(t *testing.T) {
 
 // TestVersionsStayEqual compares a replica whose views begin and end at random with a database that has only one version.
 func TestVersionsStayEqual(t *testing.T) {
-	for seed := range uint64(20) {
+	seeds := uint64(20)
+	if testing.Short() {
+		seeds = 3
+	}
+	for seed := range seeds {
 		random := rand.New(rand.NewPCG(seed, 0))
 		r, want := withVMs(t, 5), cluster.NewDatabase()
 		first, _ := r.Snapshot()

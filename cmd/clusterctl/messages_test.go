@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"quorate/cluster/api/apipb"
+	"quorate/internal/testkit/skip"
 )
 
 // productTexts returns the string literals of the product's source by their positions. Those that are joined
@@ -72,6 +73,7 @@ var prose = regexp.MustCompile(`^(renews|creates) `)
 
 // TestMessagesNameCommandsAndFlagsThatExist checks all texts of the product: errors, events, advice and help.
 func TestMessagesNameCommandsAndFlagsThatExist(t *testing.T) {
+	skip.IfShort(t)
 	root := newApp(strings.NewReader(""), io.Discard, io.Discard).root()
 	root.InitDefaultCompletionCmd()
 	known := map[string]bool{}

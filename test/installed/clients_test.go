@@ -8,10 +8,18 @@ import (
 	"runtime/debug"
 	"slices"
 	"testing"
+
+	"quorate/internal/testkit/skip"
 )
 
-// testedClients omits macOS on amd64, which differs from arm64 only for the compiler and would take another minute.
-const testedClients = "CLIENTS=windows/amd64 darwin/arm64"
+// testedClients returns the setting for `make package`. Each system takes over a minute to compile, so macOS is among the slow tests.
+// On amd64 it differs from arm64 only for the compiler.
+func testedClients() string {
+	if skip.All() {
+		return "CLIENTS=windows/amd64 darwin/arm64"
+	}
+	return "CLIENTS=windows/amd64"
+}
 
 // checkClients checks the archives with clusterctl in dir.
 func checkClients(t *testing.T, dir string) {
@@ -25,8 +33,12 @@ func checkClients(t *testing.T, dir string) {
 	if err := os.CopyFS(unpacked, archive); err != nil {
 		t.Fatal(err)
 	}
-	output(t, "tar", "-C", unpacked, "-xf", onlyFile(t, dir, "clusterctl_*_macos_arm64.tar.gz"))
-	for system, pattern := range map[string]string{"windows": "*_windows_amd64/clusterctl.exe", "darwin": "*_macos_arm64/clusterctl"} {
+	programs := map[string]string{"windows": "*_windows_amd64/clusterctl.exe"}
+	if skip.All() {
+		output(t, "tar", "-C", unpacked, "-xf", onlyFile(t, dir, "clusterctl_*_macos_arm64.tar.gz"))
+		programs["darwin"] = "*_macos_arm64/clusterctl"
+	}
+	for system, pattern := range programs {
 		program := onlyFile(t, unpacked, pattern)
 		info, err := buildinfo.ReadFile(program)
 		if err != nil {

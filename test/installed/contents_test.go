@@ -49,7 +49,7 @@ var files = []string{
 // does.
 func TestPackages(t *testing.T) {
 	dir := t.TempDir()
-	output(t, "make", "-C", "../..", "package", "BIN="+dir, testedClients)
+	output(t, "make", "-C", "../..", "package", "BIN="+dir, testedClients())
 	checkClients(t, dir)
 	deb, rpm := onlyFile(t, dir, "quorate_*_amd64.deb"), onlyFile(t, dir, "quorate-*.x86_64.rpm")
 	unpacked := t.TempDir()

@@ -46,7 +46,7 @@ func Slow(t testing.TB) {
 	}
 }
 
-// IfShort skips a test that spends most of its time in QEMU or another program, if `go test` has the flag -short.
+// IfShort skips a test that spends most of its time in another program or in one goroutine, if `go test` has the flag -short.
 func IfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
