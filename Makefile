@@ -114,7 +114,7 @@ fuzz: deps ## run all fuzzers, for MINUTES=10 together
 	@test/fuzz $(or $(MINUTES),10)
 
 .PHONY: scenarios
-scenarios: lab-deps build ## failure scenarios on the lab, with a log of each step; RUN=name for some of them
+scenarios: lab-deps build ## failure scenarios on the lab, with a log of each step; RUN=name for some of them: about an hour
 	@.ci/packages --tests
 	$(GO) test -v -count=1 -timeout 120m ./test/scenarios -all -run 'TestScenarios/($(RUN))'
 
