@@ -227,7 +227,8 @@ func refuseFor(name string, op pb.Operation, a activity) *pb.Result {
 func CheckOperation(s *pb.State, name string, op pb.Operation) error {
 	a, is := findConflict(s, name, op, 0, func(o Overlap) bool { return o == Refused || o == Waits && FormatOf(s) < TaskFormat })
 	if is {
-		return refuseFor(name, op, a).CodedMessage.Text(refuseFor(name, op, a).Message).Err()
+		refusal := refuseFor(name, op, a)
+		return refusal.CodedMessage.Text(refusal.Message).Err()
 	}
 	return nil
 }
