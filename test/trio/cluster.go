@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"golang.org/x/sys/unix"
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
@@ -54,9 +55,7 @@ func servers(t testing.TB, qemu string) *Cluster {
 	t.Helper()
 	base := t.TempDir()
 	c := &Cluster{t: t, dir: filepath.Join(base, "shared"), number: clusters.Add(1), qemu: qemu}
-	if err := os.MkdirAll(filepath.Join(c.dir, Volume), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	makeStorage(t, c.dir)
 	for i := range c.Nodes {
 		c.Nodes[i] = c.server(i, filepath.Join(base, fmt.Sprintf("s%d", i+1)))
 	}
@@ -71,6 +70,22 @@ func servers(t testing.TB, qemu string) *Cluster {
 		n.Start()
 	}
 	return c
+}
+
+// makeStorage creates the shared directory with its volume. It is a file system of its own if the test may mount one,
+// because the trash keeps nothing on a file system with less than 4 GiB free (cluster.TrashReserve), as the host's may be.
+func makeStorage(t testing.TB, dir string) {
+	t.Helper()
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	// A tmpfs takes memory only for what is written to it.
+	if unix.Mount("tmpfs", dir, "tmpfs", 0, "size=64g,mode=755") == nil {
+		t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
+	}
+	if err := os.Mkdir(filepath.Join(dir, Volume), 0o755); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // Start is like Servers, but also creates a cluster with a volume.
