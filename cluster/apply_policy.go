@@ -163,8 +163,7 @@ func (d *Database) recordFailover(c *pb.Command, g *pb.Group, from uint64, faile
 
 // forgetOldFailovers removes the failovers that are older than the period of the policy.
 func (d *Database) forgetOldFailovers(c *pb.Command, g *pb.Group) {
-	_, period, _ := FailoverLimit(d.s, g)
-	g.Failovers = within(g.Failovers, c.AtMs-period.Milliseconds())
+	g.Failovers = recentFailovers(d.s, g, c.AtMs)
 }
 
 // clearAway cancels a pending failback if an administrator moved the group or it has returned.

@@ -150,7 +150,7 @@ func (d *Database) replicaDue(c *pb.Command, r *pb.Replica) *pb.Result {
 }
 
 func (d *Database) replicaLate(c *pb.Command, r *pb.Replica) *pb.Result {
-	if lag, limit := ReplicaLag(r, c.AtMs); lag > limit && !r.Late {
+	if lag, limit := replicaLag(d.s, r, c.AtMs); lag > limit && !r.Late {
 		r.Late = true
 		d.event(c, r.Machine, catalog.ReplicaLate.With(r.Machine, lag.Round(time.Second),
 			withReason(cmp.Or(r.CodedFault.Text(r.Fault), d.s.Peers[r.Peer].GetCodedSilent().Text(d.s.Peers[r.Peer].GetSilent())))))
@@ -163,7 +163,7 @@ func (d *Database) recordReplicaPoint(c *pb.Command, r *pb.Replica, p *pb.Backup
 	r.Point = p
 	r.Off = off
 	r.Fault, r.CodedFault = "", nil
-	if lag, limit := ReplicaLag(r, c.AtMs); r.Late && lag <= limit {
+	if lag, limit := replicaLag(d.s, r, c.AtMs); r.Late && lag <= limit {
 		r.Late = false
 		d.event(c, r.Machine, catalog.ReplicaCurrent.With(r.Machine))
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -69,11 +68,16 @@ func (d *Database) sessionsOf(user string) *pb.UserSessions {
 	return d.s.Sessions[user]
 }
 
+// maxUsersWithSessions is for how many users the database remembers ended sessions.
+const maxUsersWithSessions = 10_000
+
+// forgetExpiredSessions keeps the note that they have ended while there is space. Otherwise a clock that was ahead would revive
+// the cookies that were signed out.
 func (d *Database) forgetExpiredSessions(nowMs int64) {
+	isFull := len(d.s.Sessions) > maxUsersWithSessions
 	maps.DeleteFunc(d.s.Sessions, func(_ string, all *pb.UserSessions) bool {
 		endSessions(all, func(open *pb.Session) bool { return open.UntilMs <= nowMs })
-		// The extra hour allows for the clocks of other nodes.
-		return len(all.Open) == 0 && all.EndedUntilMs+time.Hour.Milliseconds() < nowMs
+		return isFull && len(all.Open) == 0 && inFuture(nowMs, all.EndedUntilMs)
 	})
 }
 

@@ -26,9 +26,17 @@ func TestSessionsAreBoundedAndStayEnded(t *testing.T) {
 			t.Errorf("session %s: record %v, ended = %v, want ended = %v", id, record, ended, want)
 		}
 	}
-	d.applySession(&pb.Command{AtMs: 100 * until, Kind: &pb.Command_SessionsSeen{SessionsSeen: &pb.SessionsSeen{}}})
+	later := &pb.Command{AtMs: 100 * until, Kind: &pb.Command_SessionsSeen{SessionsSeen: &pb.SessionsSeen{}}}
+	d.applySession(later)
+	if _, ended := RecordOfSession(d.s, "anna", "2", until); !ended || len(d.s.Sessions["anna"].Open) > 0 {
+		t.Errorf("after a command with a later date the database has the sessions %v, want all of them ended", d.s.Sessions)
+	}
+	for i := range maxUsersWithSessions {
+		d.sessionsOf(fmt.Sprint("user", i)).EndedUntilMs = until
+	}
+	d.applySession(later)
 	if len(d.s.Sessions) > 0 {
-		t.Errorf("long after their expiry the database has the sessions %v, want none", d.s.Sessions)
+		t.Errorf("a full list still has %d users whose sessions expired long ago, want none", len(d.s.Sessions))
 	}
 }
 

@@ -39,7 +39,7 @@ func (d *Database) administratorAdd(c *pb.Command, k *pb.AdministratorAdd) *pb.R
 	if len(a.AccountStamp) > 0 {
 		d.dropOldestLogins(a.User)
 	}
-	t.Administrators = slices.DeleteFunc(t.Administrators, func(b *pb.Administrator) bool { return b.UntilMs < c.AtMs })
+	d.dropExpiredCertificates(c, k)
 	if len(t.Administrators) >= maxAdministrators && listsUsers(t) {
 		t.Administrators = slices.DeleteFunc(t.Administrators, func(b *pb.Administrator) bool { return b.RevokedMs != 0 })
 	}
@@ -57,6 +57,17 @@ func (d *Database) administratorAdd(c *pb.Command, k *pb.AdministratorAdd) *pb.R
 	}
 	d.event(c, a.User, catalog.AdministratorAdded.With(a.User))
 	return ok()
+}
+
+// dropExpiredCertificates removes those of a user who is added again, perhaps with another role. The proposer's clock may be wrong,
+// so those of other users stay until the list is full.
+func (d *Database) dropExpiredCertificates(c *pb.Command, k *pb.AdministratorAdd) {
+	t := d.trust()
+	ofAllUsers := FormatOf(d.s) < clockFormat || len(t.Administrators) >= maxAdministrators
+	t.Administrators = slices.DeleteFunc(t.Administrators, func(a *pb.Administrator) bool {
+		addedAgain := a.User == k.Administrator.User && len(k.Renews) == 0
+		return a.UntilMs < c.AtMs && (ofAllUsers || addedAgain)
+	})
 }
 
 // checkUserRole refuses an invalid role, or one that differs from the role in the user's other certificates:

@@ -78,7 +78,7 @@ func ReportOnBackups(s *pb.State, now time.Time, zones Zones) *pb.BackupReport {
 			if p.GetAtMs() > newest {
 				newest, latest = p.AtMs, "its latest is of "+at(p.AtMs)
 			}
-			if p.GetAtMs() >= since {
+			if p.GetAtMs() >= since && !inFuture(p.AtMs, now.UnixMilli()) {
 				done.add("%s: %s in %s, %s%s", name, at(p.AtMs), target, quantity.Text(p.Stored), withReason(message.Plain(p.Note)).String())
 			}
 			if why := g.Backups.GetFailed()[target]; why != "" {
@@ -120,7 +120,7 @@ func dueReport(in Input) []*pb.Command {
 	if r == nil {
 		return nil
 	}
-	wrongClock := time.UnixMilli(r.LastMs).After(now.Add(clockSkew))
+	wrongClock := inFuture(r.LastMs, in.WallMS)
 	if !wrongClock && schedule.LastAt(int(r.Minute), reportZone(in.State, in.Zones), now).UnixMilli() <= r.LastMs {
 		return nil
 	}

@@ -39,17 +39,23 @@ func Covers(b *pb.BackupSchedule, g *pb.Group) bool {
 	return g.Type == TypeVM && chosen && !slices.Contains(b.Except, g.Name)
 }
 
-// clockSkew is the tolerated difference between the clocks of two leaders. A completed slot further in the
-// future comes from a wrong clock, and must not delay backups until then.
-const clockSkew = time.Hour
+// PlanAt is PlanOf for a schedule that may have been set while a clock was ahead: its slots then also extend into the past.
+func PlanAt(b *pb.BackupSchedule, zones Zones, now time.Time) schedule.Plan {
+	p := PlanOf(b, zones)
+	ranEarly := b.SlotMs != 0 && b.SlotMs < b.SinceMs
+	if inFuture(b.SinceMs, now.UnixMilli()) || ranEarly && p.Since.After(now) {
+		return p.BegunBefore(now)
+	}
+	return p
+}
 
 // backupSlots returns the commands for the schedule slots that are due.
 func backupSlots(in Input) (out []*pb.Command) {
 	now := time.UnixMilli(in.WallMS)
 	for _, name := range slices.Sorted(maps.Keys(in.State.BackupSchedules)) {
 		b := in.State.BackupSchedules[name]
-		plan, done := PlanOf(b, in.Zones), time.UnixMilli(b.SlotMs)
-		if done.After(now.Add(clockSkew)) {
+		plan, done := PlanAt(b, in.Zones, now), time.UnixMilli(b.SlotMs)
+		if inFuture(b.SlotMs, in.WallMS) || b.SlotMs == 0 && inFuture(b.SinceMs, in.WallMS) {
 			latest, _, _ := plan.Around(now)
 			done = latest.From.Add(-time.Millisecond)
 		}
@@ -73,13 +79,15 @@ func Overdue(s *pb.State, now time.Time, zones Zones) map[string]string {
 	out := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(s.BackupSchedules)) {
 		b := s.BackupSchedules[name]
-		from, expected := PlanOf(b, zones).Recent(now)
+		from, expected := PlanAt(b, zones, now).Recent(now)
 		if !expected {
 			continue
 		}
+		// The age of a restore point with a date in the future is unknown.
+		isRecent := func(atMs int64) bool { return atMs >= from.UnixMilli() && !inFuture(atMs, now.UnixMilli()) }
 		for _, g := range s.Groups {
-			newest := max(g.Backups.GetLatest()[b.Target].GetAtMs(), g.Backups.GetAddedMs())
-			if out[g.Name] == "" && Covers(b, g) && !IsStandbyCopy(s, g.Name) && newest < from.UnixMilli() {
+			hasRecent := isRecent(g.Backups.GetLatest()[b.Target].GetAtMs()) || isRecent(g.Backups.GetAddedMs())
+			if out[g.Name] == "" && Covers(b, g) && !IsStandbyCopy(s, g.Name) && !hasRecent {
 				out[g.Name] = name
 			}
 		}

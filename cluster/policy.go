@@ -251,8 +251,7 @@ func (p placing) applyPolicy(g *pb.Group, set []resources.Candidate) {
 
 // failedAt reports whether a group has failed on a node within the period of its policy.
 func (p placing) failedAt(g *pb.Group, node uint64) bool {
-	_, period, _ := FailoverLimit(p.s, g)
-	return slices.ContainsFunc(within(g.Failovers, p.wallMS-period.Milliseconds()), func(f *pb.Failover) bool { return f.From == node })
+	return slices.ContainsFunc(recentFailovers(p.s, g, p.wallMS), func(f *pb.Failover) bool { return f.From == node })
 }
 
 // Wish marks the candidates that a group's policy excludes or prefers.
@@ -292,13 +291,13 @@ func FailoverLimit(s *pb.State, g *pb.Group) (times int, period time.Duration, l
 // Failovers returns how often a group has moved to another node because it failed, within the
 // period of its policy.
 func Failovers(s *pb.State, g *pb.Group, nowMs int64) int {
-	_, period, _ := FailoverLimit(s, g)
-	return len(within(g.Failovers, nowMs-period.Milliseconds()))
+	return len(recentFailovers(s, g, nowMs))
 }
 
-// within returns the failovers after a time.
-func within(all []*pb.Failover, afterMs int64) []*pb.Failover {
-	return slices.DeleteFunc(slices.Clone(all), func(f *pb.Failover) bool { return f.AtMs <= afterMs })
+// recentFailovers returns the failovers of a group within the period of its policy.
+func recentFailovers(s *pb.State, g *pb.Group, nowMs int64) []*pb.Failover {
+	_, period, _ := FailoverLimit(s, g)
+	return slices.DeleteFunc(slices.Clone(g.Failovers), func(f *pb.Failover) bool { return !inPeriod(s, f.AtMs, nowMs, period) })
 }
 
 // failedTooOften reports whether a failed group has reached its failover limit, and stays on its

@@ -88,11 +88,23 @@ func StandingOf(s *pb.State, r *pb.Replica) *pb.ReplicaStanding {
 // ReplicaLag returns the age of a replicated VM's newest restore point, and the age at which the replica is
 // considered late. Before the first restore point, the age is measured from when replication was enabled.
 func ReplicaLag(r *pb.Replica, nowMS int64) (lag, limit time.Duration) {
+	return replicaLag(withNewestRules, r, nowMS)
+}
+
+func replicaLag(s *pb.State, r *pb.Replica, nowMS int64) (lag, limit time.Duration) {
 	every := time.Duration(r.EveryMs) * time.Millisecond
 	if r.Off {
 		every = max(every, replicaOffEvery)
 	}
-	return time.Duration(max(0, nowMS-max(r.Point.GetAtMs(), r.SinceMs))) * time.Millisecond, 2*every + replicaSlack
+	from := max(r.Point.GetAtMs(), r.SinceMs)
+	if r.Point != nil && knownInFuture(s, r.SinceMs, nowMS) {
+		from = r.Point.AtMs
+	}
+	lagMS := max(0, nowMS-from)
+	if knownInFuture(s, from, nowMS) { // the age is unknown, so the replica is not current
+		lagMS = from - nowMS
+	}
+	return time.Duration(lagMS) * time.Millisecond, 2*every + replicaSlack
 }
 
 // replicaDue reports whether the next restore point of a VM is due.
@@ -123,7 +135,7 @@ func replicaCommands(in Input) (out []*pb.Command) {
 		if replicaDue(s, r, in.WallMS) {
 			out = append(out, &pb.Command{Kind: &pb.Command_ReplicaDue{ReplicaDue: &pb.ReplicaDue{Machine: name}}})
 		}
-		if lag, limit := ReplicaLag(r, in.WallMS); lag > limit && !r.Late && r.Role != ended && !r.Abandoned {
+		if lag, limit := replicaLag(s, r, in.WallMS); lag > limit && !r.Late && r.Role != ended && !r.Abandoned {
 			out = append(out, &pb.Command{Kind: &pb.Command_ReplicaLate{ReplicaLate: &pb.ReplicaLate{Machine: name}}})
 		}
 	}

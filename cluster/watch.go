@@ -185,7 +185,7 @@ func (v *migrationPlanner) watched(g *pb.Group, m LocalMachine) []Action {
 func (v *migrationPlanner) chooseResponse(g *pb.Group, now *pb.GuestHealth, runs bool) (act pb.WatchAct, to uint64, not message.Text) {
 	w := g.Policy.Watch
 	acts, period := WatchLimit(w)
-	recent := AnswersOf(g, v.l.WallMS)
+	recent := recentAnswers(v.s, g, v.l.WallMS)
 	disk, hung := now.Disk == pb.Health_HEALTH_FAILED, now.Qemu == pb.Health_HEALTH_FAILED
 	switch {
 	case w.Act == pb.WatchAct_WATCH_ACT_EVENT:
@@ -223,8 +223,12 @@ func (v *migrationPlanner) chooseResponse(g *pb.Group, now *pb.GuestHealth, runs
 
 // AnswersOf returns the responses to failed health checks of a VM within the period of its policy.
 func AnswersOf(g *pb.Group, nowMs int64) []*pb.WatchAnswer {
+	return recentAnswers(withNewestRules, g, nowMs)
+}
+
+func recentAnswers(s *pb.State, g *pb.Group, nowMs int64) []*pb.WatchAnswer {
 	_, period := WatchLimit(g.Policy.GetWatch())
-	return slices.DeleteFunc(slices.Clone(g.Answers), func(a *pb.WatchAnswer) bool { return a.AtMs <= nowMs-period.Milliseconds() })
+	return slices.DeleteFunc(slices.Clone(g.Answers), func(a *pb.WatchAnswer) bool { return !inPeriod(s, a.AtMs, nowMs, period) })
 }
 
 // restartedElsewhere reports whether a VM was stopped to start on another node, and not
@@ -274,7 +278,7 @@ func (d *Database) groupAnswer(c *pb.Command, k *pb.GroupAnswer) *pb.Result {
 		g.Control != nil:
 		return refuse(pb.Code_CODE_REFUSED, catalog.NotWatchedOrBusy.With(g.Name))
 	}
-	recent := AnswersOf(g, c.AtMs)
+	recent := recentAnswers(d.s, g, c.AtMs)
 	if acts, period := WatchLimit(g.Policy.Watch); len(recent) >= acts {
 		return refuse(pb.Code_CODE_REFUSED, catalog.WatchLimitReached.With(g.Name, len(recent), period))
 	}

@@ -239,9 +239,13 @@ func (p *resourceState) exhausted(now time.Time) bool {
 	return len(p.failures) > p.Restarts
 }
 
-// forget removes failures that are older than the period.
+// forget removes failures that are older than the period, and recalled ones from a clock that was ahead, with their delay.
 func (p *resourceState) forget(now time.Time) {
-	p.failures = slices.DeleteFunc(p.failures, func(at time.Time) bool { return now.Sub(at) >= p.Period })
+	inFuture := func(at time.Time) bool { return at.Sub(now) >= p.Period }
+	if slices.ContainsFunc(p.failures, inFuture) {
+		p.notBefore = time.Time{}
+	}
+	p.failures = slices.DeleteFunc(p.failures, func(at time.Time) bool { return now.Sub(at) >= p.Period || inFuture(at) })
 }
 
 // Next returns the operations to do now. Each is considered in progress until Done.

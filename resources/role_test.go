@@ -467,3 +467,14 @@ func keysOf[V any](m map[string]V) func(func(string) bool) {
 		}
 	}
 }
+
+func TestFailuresFromTheFutureDelayNoStart(t *testing.T) {
+	w := newRoleHarness(t, plain("ip"))
+	later := w.now.AddDate(1, 0, 0)
+	p := w.r.part("ip")
+	p.failures = slices.Repeat([]time.Time{later}, p.Restarts+1)
+	p.notBefore = later
+	if p.exhausted(w.now) || w.now.Before(p.notBefore) {
+		t.Errorf("the resource has the failures %v, and waits until %v; want neither", p.failures, p.notBefore)
+	}
+}

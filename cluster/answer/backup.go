@@ -26,7 +26,7 @@ func BackupTarget(t *pb.BackupTarget) *apipb.BackupTargetInfo {
 
 // BackupSchedule describes a schedule, including the time of its next backups.
 func BackupSchedule(b *pb.BackupSchedule, now time.Time) *apipb.BackupScheduleInfo {
-	plan := cluster.PlanOf(b, backupjob.Zone)
+	plan := cluster.PlanAt(b, backupjob.Zone, now)
 	_, _, next := plan.Around(now)
 	if verdict, _ := plan.Judge(now, time.UnixMilli(b.SlotMs)); verdict == schedule.Due {
 		next.From = now

@@ -108,7 +108,8 @@ func sessionsOf(ctx context.Context, m *member.Member, user string) *apipb.Sessi
 }
 
 func isValidSession(s *pb.State, open *pb.Session, nowMs int64) bool {
-	if open.UntilMs <= nowMs || open.Gossip != s.GetCluster().GetTrust().GetGossip() || cluster.SessionIsIdle(s, open, nowMs) {
+	inTime := signin.InTime(time.UnixMilli(open.SinceMs), time.UnixMilli(nowMs))
+	if !inTime || open.Gossip != s.GetCluster().GetTrust().GetGossip() || cluster.SessionIsIdle(s, open, nowMs) {
 		return false
 	}
 	if len(open.Credential) == 0 { // root on a node

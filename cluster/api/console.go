@@ -18,6 +18,7 @@ import (
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
+	"quorate/internal/chain"
 	"quorate/internal/rpcerr"
 )
 
@@ -216,13 +217,13 @@ func (h *API) UserAuthorities() *x509.CertPool {
 	if m == nil {
 		return nil
 	}
-	pool := x509.NewCertPool()
+	var authorities []*x509.Certificate
 	for _, der := range m.ID.Authorities() {
 		if cert, err := x509.ParseCertificate(der); err == nil { // package trust has validated the certificate
-			pool.AddCert(cert)
+			authorities = append(authorities, cert)
 		}
 	}
-	return pool
+	return chain.Pool(authorities...)
 }
 
 // RoleOf returns the current role for the whole cluster of a user who signed in to the console. credential is the SHA-256

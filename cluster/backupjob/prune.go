@@ -185,8 +185,8 @@ func expired(points []protection.Point, clusterName string, keepers []*pb.Backup
 	return out
 }
 
-// kept returns the restore points that any schedule keeps. The last restore point is always kept, regardless
-// of timestamps.
+// kept returns the restore points that any schedule keeps, by their times or by their order. These differ after a wrong clock, and
+// then it is unknown which of the times are right.
 func kept(points []protection.Point, keepers []*pb.BackupSchedule) map[string]bool {
 	var times []time.Time
 	for _, p := range points {
@@ -194,8 +194,10 @@ func kept(points []protection.Point, keepers []*pb.BackupSchedule) map[string]bo
 	}
 	out := map[string]bool{}
 	for _, b := range keepers {
-		for i, stays := range cluster.KeepOf(b).Stays(times, Zone(b.Zone)) {
-			out[points[i].ID] = out[points[i].ID] || stays || i == len(points)-1
+		keep, zone := cluster.KeepOf(b), Zone(b.Zone)
+		byTime, byOrder := keep.Stays(times, zone), keep.StaysInOrder(times, zone)
+		for i, p := range points {
+			out[p.ID] = out[p.ID] || byTime[i] || byOrder[i]
 		}
 	}
 	return out

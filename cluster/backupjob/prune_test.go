@@ -59,3 +59,18 @@ func TestPointsBelongToTheClusterByItsID(t *testing.T) {
 		t.Errorf("%q expire, want %q", got, want)
 	}
 }
+
+func TestPointsFromTheFutureDisplaceNoRecentOnes(t *testing.T) {
+	var points []protection.Point
+	labels := map[string]string{LabelCluster: "cl", LabelSchedule: "nightly"}
+	for day, year := range []int{2026, 2031, 2031, 2031, 2026, 2026, 2026, 2026} {
+		at := time.Date(year, 5, day+1, 0, 0, 0, 0, time.UTC)
+		points = append(points, protection.Point{ID: at.Format(time.DateOnly), Time: at, Labels: labels})
+	}
+	for _, keep := range []*pb.BackupKeep{{Last: 3}, {Days: 3}} {
+		got := expired(points, "cl", []*pb.BackupSchedule{{Name: "nightly", Keep: keep}})
+		if want := []string{"2026-05-01", "2026-05-05"}; !slices.Equal(got, want) {
+			t.Errorf("with the retention %v, %q expire, want %q", keep, got, want)
+		}
+	}
+}

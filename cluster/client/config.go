@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
@@ -16,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"quorate/internal/bounded"
+	"quorate/internal/chain"
 	"quorate/internal/edited"
 )
 
@@ -172,16 +174,26 @@ func Remote(c Config) (*Client, error) {
 // keys returns the administrator's certificate and the cluster's CA certificates.
 func (c Config) keys() (tls.Certificate, *x509.CertPool, error) {
 	cert, err := tls.X509KeyPair([]byte(c.Certificate), []byte(c.Key))
-	pool := x509.NewCertPool()
+	authorities := certificatesIn([]byte(c.CA))
 	switch {
 	case err != nil:
 		err = fmt.Errorf("its certificate or key is invalid: %w", err)
-	case !pool.AppendCertsFromPEM([]byte(c.CA)):
+	case len(authorities) == 0:
 		err = errors.New("it has no CA certificate")
 	case c.Address == "" && len(c.Nodes) == 0:
 		err = errors.New("it names neither an address nor a node")
 	}
-	return cert, pool, err
+	return cert, chain.Pool(authorities...), err
+}
+
+// certificatesIn returns the valid certificates of a PEM text.
+func certificatesIn(text []byte) (all []*x509.Certificate) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+			all = append(all, cert)
+		}
+	}
+	return all
 }
 
 // verifyNode checks that the server is a node of the cluster. The cluster's CA signs server certificates only
@@ -190,8 +202,7 @@ func verifyNode(cs tls.ConnectionState, pool *x509.CertPool) error {
 	if len(cs.PeerCertificates) == 0 {
 		return errors.New("the server presented no certificate")
 	}
-	_, err := cs.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
-	if err != nil {
+	if err := chain.Verify(cs.PeerCertificates[0], pool, x509.ExtKeyUsageServerAuth); err != nil {
 		return fmt.Errorf("the server is not a node of this cluster: %w", err)
 	}
 	return nil

@@ -22,6 +22,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/internal/bounded"
+	"quorate/internal/chain"
 	"quorate/internal/durable"
 	"quorate/resources"
 )
@@ -77,9 +78,7 @@ func (s *LoginServer) dial(ctx context.Context, verify func(tls.ConnectionState)
 }
 
 func (s *LoginServer) verify(cs tls.ConnectionState) error {
-	pool := x509.NewCertPool()
-	pool.AddCert(s.ca)
-	return verifyNode(cs, pool)
+	return verifyNode(cs, chain.Pool(s.ca))
 }
 
 // Fingerprint returns the SHA-256 of the CA's certificate, as `clusterctl trust show` prints it.

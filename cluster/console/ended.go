@@ -53,8 +53,8 @@ func (e *ended) load(path string) error {
 // persisted.
 func (e *ended) add(session string, until time.Time) error {
 	now := time.Now()
-	if !until.After(now) || until.After(now.Add(sessionTime+time.Minute)) {
-		return nil // already expired, or not a valid session
+	if !until.After(now) {
+		return nil // already expired
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -30,6 +30,7 @@ type session struct {
 	User        string `json:"u"`
 	Certificate []byte `json:"c,omitempty"` // see person
 	Ends        int64  `json:"e"`           // Unix time
+	Began       int64  `json:"b,omitempty"` // Unix time; older versions leave it out
 	Nonce       string `json:"r,omitempty"` // distinguishes the sessions of one second
 	// The other fields are those of signin.Session.
 	NewestNode  uint64 `json:"n,omitempty"`
@@ -40,9 +41,17 @@ type session struct {
 // describe returns the session of a token for package signin.
 func (s session) describe(token string) signin.Session {
 	return signin.Session{
-		ID: hashOf(token), User: s.User, Credential: s.Certificate, Until: time.Unix(s.Ends, 0), NewestNode: s.NewestNode,
-		Display: s.Display, Provisional: s.Provisional,
+		ID: hashOf(token), User: s.User, Credential: s.Certificate, Since: s.since(), Until: time.Unix(s.Ends, 0),
+		NewestNode: s.NewestNode, Display: s.Display, Provisional: s.Provisional,
 	}
+}
+
+// since returns the time of the sign-in.
+func (s session) since() time.Time {
+	if s.Began == 0 {
+		return time.Unix(s.Ends, 0).Add(-sessionTime)
+	}
+	return time.Unix(s.Began, 0)
 }
 
 const sessionPurpose = "quorate console session"
@@ -85,7 +94,7 @@ func derived(secret []byte, purpose string) []byte {
 
 // verify returns the session of a token, unless the token is forged or expired.
 func verify(secret []byte, text string, now time.Time) (s session, valid bool) {
-	valid = unseal(secret, sessionPurpose, text, &s) && now.Unix() < s.Ends
+	valid = unseal(secret, sessionPurpose, text, &s) && signin.InTime(s.since(), now)
 	return s, valid
 }
 
@@ -98,13 +107,14 @@ func (c *Console) beginSession(w http.ResponseWriter, r *http.Request, secret []
 		c.sessions.UseSession(s.describe(token), r.RemoteAddr, r.UserAgent())
 		c.sessions.Record(r.Context())
 	}
-	setCookie(w, token, time.Unix(s.Ends, 0))
+	setCookie(w, token, sessionTime)
 }
 
 // startingNow completes a new session. It expires after all sessions of its user that were ended, even in this second.
 func (c *Console) startingNow(s session) session {
 	s.Nonce = rand.Text()
-	s.Ends = time.Now().Add(sessionTime).Unix()
+	s.Began = time.Now().Unix()
+	s.Ends = s.since().Add(sessionTime).Unix()
 	if c.sessions != nil {
 		next := c.sessions.NewSession(s.User)
 		s.Ends = next.Until.Unix()
@@ -175,7 +185,8 @@ func (c *Console) authenticate(r *http.Request) (ui.User, error) {
 	if s.Display {
 		by = asReader(by)
 	}
-	return ui.User{Name: s.User, Role: by.Role, Grants: by.Grants, Ends: time.Unix(s.Ends, 0), Session: hashOf(k.Value), Display: s.Display},
+	ends := s.since().Add(sessionTime)
+	return ui.User{Name: s.User, Role: by.Role, Grants: by.Grants, Ends: ends, Session: hashOf(k.Value), Display: s.Display},
 		err
 }
 
@@ -189,8 +200,10 @@ func (c *Console) sessionOf(r *http.Request) (s session, token string, valid boo
 	return s, k.Value, valid
 }
 
-func setCookie(w http.ResponseWriter, value string, ends time.Time) {
+// setCookie gives the cookie a lifetime and no date, since the clocks of node and browser may differ. A negative one deletes it.
+func setCookie(w http.ResponseWriter, value string, lifetime time.Duration) {
 	http.SetCookie(w, &http.Cookie{
-		Name: cookie, Value: value, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode, Expires: ends,
+		Name: cookie, Value: value, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode,
+		MaxAge: int(lifetime.Seconds()),
 	})
 }

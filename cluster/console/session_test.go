@@ -28,16 +28,19 @@ func TestSessions(t *testing.T) {
 		t.Errorf("status for a revoked user = %d, want 401", status)
 	}
 	now := time.Now()
+	later := now.AddDate(1, 0, 0)
 	text := sign(secret, session{User: "anna", Ends: now.Add(time.Hour).Unix()})
 	if got, is := verify(secret, text, now); !is || got.User != "anna" {
 		t.Errorf("verify of a valid token = %v, %v, want anna's session", got, is)
 	}
 	for what, wrong := range map[string]string{
-		"nothing":        "",
-		"another secret": sign([]byte("another"), session{User: "anna", Ends: now.Add(time.Hour).Unix()}),
-		"cut off":        text[:len(text)-4],
-		"over":           sign(secret, session{User: "anna", Ends: now.Unix()}),
-		"another user":   sign(secret, session{User: "eve", Ends: now.Add(time.Hour).Unix()})[:20] + text[20:],
+		"nothing":                         "",
+		"another secret":                  sign([]byte("another"), session{User: "anna", Ends: now.Add(time.Hour).Unix()}),
+		"cut off":                         text[:len(text)-4],
+		"over":                            sign(secret, session{User: "anna", Ends: now.Unix()}),
+		"from the future":                 sign(secret, session{User: "anna", Began: later.Unix(), Ends: later.Add(sessionTime).Unix()}),
+		"over, after one from the future": sign(secret, session{User: "anna", Began: now.Add(-sessionTime).Unix(), Ends: later.Unix()}),
+		"another user":                    sign(secret, session{User: "eve", Ends: now.Add(time.Hour).Unix()})[:20] + text[20:],
 	} {
 		if got, is := verify(secret, wrong, now); is {
 			t.Errorf("verify(%s) accepted the session %v, want a rejection", what, got)

@@ -122,6 +122,6 @@ func (c *Console) redeemCode(r *http.Request, code string, now time.Time) (perso
 
 func (c *Console) signout(w http.ResponseWriter, r *http.Request) {
 	c.endSession(r)
-	setCookie(w, "", time.Unix(0, 0))
+	setCookie(w, "", -time.Second)
 	http.Redirect(w, r, "/signin", http.StatusSeeOther)
 }

@@ -22,7 +22,8 @@ func (m *Member) RenewAuthority(ctx context.Context, now time.Time) error {
 }
 
 // authorityEnds reports whether at most a third of the oldest CA's lifetime is left, and whether a user still
-// needs that CA. User certificates are valid for a year, and the newest CA renews them.
+// needs that CA. User certificates are valid for a year, and the newest CA renews them. The clock may be wrong, so one that
+// has expired counts until its user has a certificate of the newest CA.
 func authorityEnds(t *pb.Trust, now time.Time) (due, needed bool, err error) {
 	if len(t.GetAuthorities()) == 0 {
 		return false, false, nil
@@ -32,7 +33,13 @@ func authorityEnds(t *pb.Trust, now time.Time) (due, needed bool, err error) {
 		return false, false, err
 	}
 	newest := t.Authorities[len(t.Authorities)-1].Id
+	isNew := func(a *pb.Administrator) bool { return a.Authority == newest && len(t.Authorities) > 1 }
+	renewed := map[string]bool{}
+	for _, a := range t.Administrators {
+		renewed[a.User] = renewed[a.User] || isNew(a)
+	}
 	return true, t.Authorities[0].Unlisted || slices.ContainsFunc(t.Administrators, func(a *pb.Administrator) bool {
-		return a.RevokedMs == 0 && a.UntilMs > now.UnixMilli() && (a.Authority != newest || len(t.Authorities) == 1)
+		replaced := renewed[a.User] && a.UntilMs <= now.UnixMilli()
+		return a.RevokedMs == 0 && !isNew(a) && !replaced
 	}), nil
 }

@@ -40,8 +40,12 @@ func TestAuthorityIsReplacedBeforeItExpires(t *testing.T) {
 		"a user who was revoked": {
 			&pb.Trust{Authorities: []*pb.Authority{first}, Administrators: []*pb.Administrator{user(1, 15, 1)}}, 14, true, false,
 		},
-		"a certificate that has expired": {
-			&pb.Trust{Authorities: []*pb.Authority{first}, Administrators: []*pb.Administrator{user(1, 13, 0)}}, 14, true, false,
+		"a certificate that has expired, if the clock is right": {
+			&pb.Trust{Authorities: []*pb.Authority{first}, Administrators: []*pb.Administrator{user(1, 1, 0)}}, 14, true, true,
+		},
+		"a certificate that has expired, and was renewed": {
+			&pb.Trust{Authorities: []*pb.Authority{first, second}, Administrators: []*pb.Administrator{user(1, 13, 0), user(2, 15, 0)}},
+			14, true, false,
 		},
 		"users who are not listed": {
 			&pb.Trust{Authorities: []*pb.Authority{{Certificate: a.Certificate(), Unlisted: true}, second}}, 14, true, true,

@@ -103,7 +103,7 @@ func Next(s *pb.State, t *pb.NotifyTarget, now int64) Step {
 // dueSummary drops expired repeat counters, and returns a summary for the first one that counted any events.
 // That counter then starts a new window.
 func dueSummary(s *pb.State, t *pb.NotifyTarget, p *pb.NotifyProgress, now int64) (Step, bool) {
-	over := func(r *pb.NotifyRepeat) bool { return now >= r.SinceMs+Window.Milliseconds() }
+	over := func(r *pb.NotifyRepeat) bool { return !inWindow(r, now) }
 	p.Repeats = slices.DeleteFunc(p.Repeats, func(r *pb.NotifyRepeat) bool { return over(r) && r.Count == 0 })
 	for _, r := range p.Repeats {
 		if over(r) {
@@ -117,6 +117,15 @@ func dueSummary(s *pb.State, t *pb.NotifyTarget, p *pb.NotifyProgress, now int64
 	return Step{}, false
 }
 
+// inWindow reports whether a time is in the window of a repeat counter. One that begins far in the future is from a wrong clock,
+// and would hold back messages until then.
+func inWindow(r *pb.NotifyRepeat, atMs int64) bool {
+	return atMs < r.SinceMs+Window.Milliseconds() && atMs > r.SinceMs-maxClockSkew.Milliseconds()
+}
+
+// maxClockSkew is the tolerated difference between the clocks of two nodes.
+const maxClockSkew = time.Hour
+
 // After returns the events whose ID is greater than done.
 func After(events []*pb.Event, done uint64) []*pb.Event {
 	i, _ := slices.BinarySearchFunc(events, done+1, func(e *pb.Event, id uint64) int { return cmp.Compare(e.Id, id) })
@@ -127,7 +136,7 @@ func After(events []*pb.Event, done uint64) []*pb.Event {
 // match.
 func matchingRepeat(repeats []*pb.NotifyRepeat, e *pb.Event) *pb.NotifyRepeat {
 	for _, r := range repeats {
-		if r.Level == e.Level && r.Kind == e.Kind && r.Subject == e.Subject && e.AtMs < r.SinceMs+Window.Milliseconds() {
+		if r.Level == e.Level && r.Kind == e.Kind && r.Subject == e.Subject && inWindow(r, e.AtMs) {
 			return r
 		}
 	}

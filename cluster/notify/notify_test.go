@@ -186,3 +186,13 @@ func TestMailGetsTheDailyReportWhateverItsSeverity(t *testing.T) {
 		t.Errorf("the message = %+v, want the summary and the lines of the report", m)
 	}
 }
+
+func TestRepeatFromTheFutureHoldsNothingBack(t *testing.T) {
+	const now, later = 1_800_000_000_000, 1_900_000_000_000
+	ops := target(cluster.Info)
+	ops.Progress.Repeats = []*pb.NotifyRepeat{{Level: cluster.Error, Kind: "node-down", Subject: "s1", SinceMs: later}}
+	s := state(ops, &pb.Event{Level: cluster.Error, Kind: "node-down", Subject: "s1", AtMs: now})
+	if step := Next(s, ops, now); step.Message == nil {
+		t.Errorf("Next = %+v, want a message about the event", step)
+	}
+}

@@ -39,6 +39,8 @@ type stored struct {
 	// namesake means that the cluster's VM with that name is a different VM. foreign means that another
 	// cluster created the restore point.
 	namesake, foreign bool
+	// order is Time, but not later than that of any restore point that followed in the directory.
+	order time.Time
 }
 
 // reading returns the store's reference to the restore point.
@@ -105,6 +107,9 @@ func pointsOf(ctx context.Context, m *member.Member, targets []*pb.BackupTarget,
 		work.Go(func() { found[i], faults[i] = pointsIn(ctx, m, t, vms) })
 	}
 	work.Wait()
+	for _, points := range found {
+		setOrder(points)
+	}
 	all := slices.Concat(found...)
 	newest := map[string]time.Time{} // by directory
 	for _, p := range all {
@@ -121,9 +126,22 @@ func pointsOf(ctx context.Context, m *member.Member, targets []*pb.BackupTarget,
 		case len(targets) == 1: // keep a directory's own order, regardless of timestamps
 			return newest[a.directory].Compare(newest[b.directory])
 		}
-		return a.Time.Compare(b.Time)
+		return a.order.Compare(b.order)
 	})
 	return all, slices.DeleteFunc(faults, func(err error) bool { return err == nil })
+}
+
+// setOrder sets the order of a target's restore points, so that one from a clock that was ahead does not count as the latest.
+func setOrder(points []stored) {
+	next := map[string]time.Time{} // by directory
+	for i := len(points) - 1; i >= 0; i-- {
+		p := &points[i]
+		p.order = p.Time
+		if later, has := next[p.directory]; has && later.Before(p.order) {
+			p.order = later
+		}
+		next[p.directory] = p.order
+	}
 }
 
 // named returns the restore points of VMs that have a name, ignoring case, and of VMs that used to have it.

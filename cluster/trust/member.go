@@ -14,6 +14,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"quorate/internal/chain"
 	"quorate/internal/durable"
 )
 
@@ -129,14 +130,12 @@ func readMaterial(dir, instead string, data []byte) (*material, error) {
 }
 
 func parseMaterial(b Bundle, keyText []byte) (*material, error) {
-	m := &material{pool: x509.NewCertPool(), gossip: b.GossipKey}
+	m := &material{gossip: b.GossipKey}
 	var err error
 	if m.authorities, err = decodeCerts(b.CACert); err != nil {
 		return nil, fmt.Errorf("the CA certificates: %w", err)
 	}
-	for _, c := range m.authorities {
-		m.pool.AddCert(c)
-	}
+	m.pool = chain.Pool(m.authorities...)
 	if len(b.CAKey) > 0 {
 		if m.signer, err = signerOf(m.authorities, b.CAKey); err != nil {
 			return nil, err
@@ -151,7 +150,7 @@ func parseMaterial(b Bundle, keyText []byte) (*material, error) {
 	if _, _, err := PeerNode(m.leaf); err != nil {
 		return nil, err
 	}
-	if _, err := m.leaf.Verify(x509.VerifyOptions{Roots: m.pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}); err != nil {
+	if err := chain.Verify(m.leaf, m.pool, x509.ExtKeyUsageAny); err != nil {
 		return nil, fmt.Errorf("the node's certificate: %w", err)
 	}
 	return m, nil
@@ -249,7 +248,7 @@ func (id *Identity) SetNext(certPEM []byte) error {
 	case !bytes.Equal(cert.RawSubjectPublicKeyInfo, m.leaf.RawSubjectPublicKeyInfo):
 		return errors.New("the new certificate is for another key than the node's")
 	}
-	if _, err := cert.Verify(x509.VerifyOptions{Roots: m.pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}); err != nil {
+	if err := chain.Verify(cert, m.pool, x509.ExtKeyUsageAny); err != nil {
 		return fmt.Errorf("the new certificate: %w", err)
 	}
 	return durable.Write(filepath.Join(id.dir, nextCertFile), certPEM, 0o600)

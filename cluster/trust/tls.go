@@ -6,7 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
+
+	"quorate/internal/chain"
 )
 
 // ServerTLS is for listeners: clients must have a certificate of the cluster.
@@ -52,13 +53,7 @@ func isAdmin(cs tls.ConnectionState) bool {
 // passes: the server of the API refuses each of its requests, and can say why.
 func (id *Identity) checkAdmin(cs tls.ConnectionState) error {
 	leaf := cs.PeerCertificates[0]
-	at := time.Now()
-	if at.After(leaf.NotAfter) {
-		at = leaf.NotAfter
-	}
-	if _, err := leaf.Verify(x509.VerifyOptions{
-		Roots: id.current.Load().pool, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	}); err != nil {
+	if err := chain.Verify(leaf, id.current.Load().pool, x509.ExtKeyUsageClientAuth); err != nil {
 		return fmt.Errorf("the administrator's certificate %q is not from cluster %s: %w", leaf.Subject.CommonName, id.ClusterID, err)
 	}
 	clusterID, _, err := PeerAdmin(leaf)
@@ -94,9 +89,7 @@ func (id *Identity) checkNode(cs tls.ConnectionState, want uint64) error {
 		return errors.New("the other side has no certificate")
 	}
 	leaf := cs.PeerCertificates[0]
-	if _, err := leaf.Verify(x509.VerifyOptions{
-		Roots: id.current.Load().pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
-	}); err != nil {
+	if err := chain.Verify(leaf, id.current.Load().pool, x509.ExtKeyUsageAny); err != nil {
 		return fmt.Errorf("the certificate %q is not from cluster %s: %w", leaf.Subject.CommonName, id.ClusterID, err)
 	}
 	clusterID, nodeID, err := PeerNode(leaf)

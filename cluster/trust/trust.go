@@ -11,7 +11,8 @@
 // configurations for crypto/tls.
 //
 // Caveats: a certificate proves the identity of a node, but not that it is still a member. The function given
-// to Admit checks that in the database.
+// to Admit checks that in the database. The dates of certificates are not checked here, so that no wrong clock
+// stops a cluster.
 package trust
 
 import (
@@ -41,7 +42,7 @@ const validity = 20 * 365 * 24 * time.Hour
 // adminValidity is how long an administrator's certificate is valid.
 const adminValidity = 365 * 24 * time.Hour
 
-// backdate allows for differences between the clocks of nodes.
+// backdate allows for the clocks of those who check dates: browsers and older versions.
 const backdate = 24 * time.Hour
 
 // RenewableFrom returns when a certificate becomes due for renewal: when a third of its lifetime is left.

@@ -12,7 +12,12 @@ import (
 
 func joined(t *testing.T, a *Authority, clusterID, name string, id uint64) *Identity {
 	t.Helper()
-	self, err := OpenSelf(filepath.Join(t.TempDir(), "identity"), name)
+	return joinedIn(t, filepath.Join(t.TempDir(), "identity"), a, clusterID, name, id)
+}
+
+func joinedIn(t *testing.T, dir string, a *Authority, clusterID, name string, id uint64) *Identity {
+	t.Helper()
+	self, err := OpenSelf(dir, name)
 	if err != nil {
 		t.Fatal(err)
 	}

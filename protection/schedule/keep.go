@@ -104,11 +104,27 @@ func ParseKeep(text string) (Keep, error) {
 // Stays reports for each restore point, given by its time, whether it is kept. The newest always is. Periods
 // follow the calendar in zone; nil means UTC.
 func (k Keep) Stays(points []time.Time, zone *time.Location) []bool {
-	stays, newestFirst := make([]bool, len(points)), make([]int, len(points))
-	for i := range points {
-		stays[i], newestFirst[i] = k.All(), len(points)-1-i
-	}
+	newestFirst := lastToFirst(len(points))
 	slices.SortStableFunc(newestFirst, func(a, b int) int { return points[b].Compare(points[a]) })
+	return k.stays(points, newestFirst, zone)
+}
+
+// StaysInOrder is like Stays for restore points that are given in the order in which they were made. Their times may disagree with
+// that order, if a clock was wrong.
+func (k Keep) StaysInOrder(points []time.Time, zone *time.Location) []bool {
+	return k.stays(points, lastToFirst(len(points)), zone)
+}
+
+func lastToFirst(count int) []int {
+	indexes := make([]int, count)
+	for i := range indexes {
+		indexes[i] = count - 1 - i
+	}
+	return indexes
+}
+
+func (k Keep) stays(points []time.Time, newestFirst []int, zone *time.Location) []bool {
+	stays := slices.Repeat([]bool{k.All()}, len(points))
 	for _, r := range k.rules() {
 		seen := map[[3]int]bool{}
 		for _, i := range newestFirst {

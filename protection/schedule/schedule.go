@@ -107,6 +107,19 @@ func (p Plan) Around(t time.Time) (latest Slot, there bool, next Slot) {
 	}
 }
 
+// BegunBefore returns a plan with the same slots, whose first one is at least two intervals before t. Since must be after t.
+func (p Plan) BegunBefore(t time.Time) Plan {
+	const spare = 4 // intervals, of which a window and a change of daylight saving time may each cost one
+	if p.Window.Always() && p.Every%day != 0 {
+		p.Since = p.Since.Add(-p.Since.Sub(t).Truncate(p.Every) - spare*p.Every)
+		return p
+	}
+	step := max(int(p.Every/day), 1)
+	days := ((dayOf(p.Since, p.Zone)-dayOf(t, p.Zone))/step + spare) * step
+	p.Since = p.Since.In(orUTC(p.Zone)).AddDate(0, 0, -days)
+	return p
+}
+
 // firstDay returns the day on which the first slot begins.
 func (p Plan) firstDay() int {
 	d := dayOf(p.Since, p.Zone)

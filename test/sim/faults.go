@@ -268,7 +268,7 @@ func (f *faults) do(n *node, x fault) (string, func()) {
 			}
 		}
 	case "wall clock jumps":
-		n.wallOff += time.Duration(x.b%200000-100000) * time.Millisecond
+		n.wallOff = jumpedOffset(n.wallOff, int64(x.b))
 		return "the clock of " + n.name + " jumps", nil
 	case "disk is slow", "disk is full", "disk fails":
 		return localDiskFault(n, x)
@@ -592,4 +592,16 @@ func (f *faults) network(n *node, x fault) (string, func()) {
 		}
 	}
 	return "the first network fails", func() { clear(nets[0].cut) }
+}
+
+// jumpedOffset returns the offset of a wall clock after a jump: by up to 100 s, to a date up to 20 years off, or to the right time.
+func jumpedOffset(offset time.Duration, random int64) time.Duration {
+	const year = 365 * 24 * time.Hour
+	switch kind, size := random%4, random/4; kind {
+	case 0:
+		return time.Duration(size%41-20) * year
+	case 1:
+		return 0
+	}
+	return offset + time.Duration(random%200000-100000)*time.Millisecond
 }

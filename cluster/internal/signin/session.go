@@ -30,15 +30,26 @@ type Sessions interface {
 type Session struct {
 	ID, User   string
 	Credential []byte
-	Until      time.Time
+	// Since is the sign-in. Until is SessionTime later, or else after that of all ended sessions, which tells it from them.
+	Since, Until time.Time
 	// NewestNode is the highest ID of a node at the sign-in, or 0 in the cookie of an older version.
 	NewestNode           uint64
 	Display, Provisional bool
 }
 
+// clockSkew is how far the clock of the node that began a session may be ahead.
+const clockSkew = time.Hour
+
+// InTime reports whether a session that began at since has not expired. One that began in the future is from a wrong clock, and
+// would last until then.
+func InTime(since, now time.Time) bool {
+	age := now.Sub(since)
+	return age > -clockSkew && age < SessionTime
+}
+
 // record returns the record of a session that was not used after its sign-in.
 func (s Session) record() *pb.Session {
-	since := s.Until.Add(-SessionTime).UnixMilli()
+	since := s.Since.UnixMilli()
 	return &pb.Session{
 		Id: s.ID, User: s.User, Credential: s.Credential, SinceMs: since, UntilMs: s.Until.UnixMilli(), ActiveMs: since, Display: s.Display,
 	}
@@ -53,7 +64,8 @@ var (
 
 // NewSession returns a session that begins now, without its ID and credential.
 func (s *Service) NewSession(user string) Session {
-	session := Session{User: user, Until: time.Now().Add(SessionTime).Truncate(time.Second)}
+	now := time.Now().Truncate(time.Second)
+	session := Session{User: user, Since: now, Until: now.Add(SessionTime)}
 	s.view(func(state *pb.State) {
 		for id := range state.Nodes {
 			session.NewestNode = max(session.NewestNode, id)
