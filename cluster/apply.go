@@ -147,6 +147,10 @@ func (d *Database) applyQuorum(c *pb.Command) *pb.Result {
 		return d.witnessHosted(c, k.WitnessHosted)
 	case *pb.Command_WitnessDropped:
 		return d.witnessDropped(c, k.WitnessDropped)
+	case *pb.Command_DiskRemove:
+		return d.diskRemove(c, k.DiskRemove)
+	case *pb.Command_PortalRemove:
+		return d.portalRemove(c, k.PortalRemove)
 	case *pb.Command_PortalAdd:
 		return d.portalAdd(c, k.PortalAdd)
 	}

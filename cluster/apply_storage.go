@@ -24,7 +24,7 @@ func (d *Database) diskAdd(c *pb.Command, k *pb.DiskAdd) *pb.Result {
 		if d.s.Disks == nil {
 			d.s.Disks = map[string]*pb.Disk{}
 		}
-		have = &pb.Disk{Id: n.Id, Role: pb.DiskRole_DISK_ROLE_AVAILABLE, Name: fmt.Sprintf("Cluster Disk %d", len(d.s.Disks)+1)}
+		have = &pb.Disk{Id: n.Id, Role: pb.DiskRole_DISK_ROLE_AVAILABLE, Name: freeDiskName(d.s)}
 		d.s.Disks[n.Id] = have
 		d.event(c, have.Name, catalog.DiskAdded.With(have.Name, n.Id, n.Size>>20))
 	}
@@ -39,6 +39,19 @@ func (d *Database) diskAdd(c *pb.Command, k *pb.DiskAdd) *pb.Result {
 		have.NodeUrls[id] = url
 	}
 	return ok()
+}
+
+// freeDiskName returns the name of a new disk. After a removal, the next number may be taken.
+func freeDiskName(s *pb.State) string {
+	taken := map[string]bool{}
+	for _, disk := range s.Disks {
+		taken[disk.Name] = true
+	}
+	for number := len(s.Disks) + 1; ; number++ {
+		if name := fmt.Sprintf("Cluster Disk %d", number); !taken[name] {
+			return name
+		}
+	}
 }
 
 func (d *Database) portalAdd(c *pb.Command, k *pb.PortalAdd) *pb.Result {

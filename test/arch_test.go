@@ -56,7 +56,7 @@ var pure = map[string][]string{
 	"cluster": {
 		"quorate/quorum", "quorate/resources", "quorate/migration", "quorate/csv", "quorate/disk", "quorate/cluster/clusterpb",
 		"quorate/internal/shell", "quorate/internal/quantity", "quorate/protection/schedule", "google.golang.org/protobuf/",
-		"quorate/internal/message/messagepb", "quorate/cluster/internal/notes",
+		"quorate/internal/message/messagepb", "quorate/cluster/internal/notes", "quorate/cluster/internal/depend",
 	},
 
 	"protection":          nil,
@@ -72,7 +72,8 @@ var pure = map[string][]string{
 	"internal/message":  {"quorate/internal/shell", "quorate/internal/sizetext"},
 	"internal/catalog":  nil,
 
-	"cluster/internal/notes": {"quorate/cluster/clusterpb", "quorate/internal/message/messagepb"},
+	"cluster/internal/depend": {"quorate/cluster/clusterpb", "quorate/resources"},
+	"cluster/internal/notes":  {"quorate/cluster/clusterpb", "quorate/internal/message/messagepb"},
 }
 
 // forAllPure are the packages that every pure package may import. mutant is a no-op except in the simulator.

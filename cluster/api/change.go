@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/internal/claim"
 	"quorate/cluster/member"
 	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
 )
@@ -94,6 +95,9 @@ func (h *API) changeVM(ctx context.Context, m *member.Member, r *apipb.VmChangeR
 		res.Device = out.Device
 		return err
 	})
+	if tags := r.GetSet().GetTags(); tags != nil && err == nil {
+		noteTags(ctx, m, name, tags.All)
+	}
 	return res, err
 }
 
@@ -183,4 +187,13 @@ func differences(all []changes.Difference) (out []*apipb.VmDifference) {
 		out = append(out, &apipb.VmDifference{Setting: d.Setting, Now: d.Now, Next: d.Next})
 	}
 	return out
+}
+
+// noteTags records who has set the tags of a VM, since they decide which users have it.
+func noteTags(ctx context.Context, m *member.Member, name string, tags []string) {
+	event := catalog.GroupTagsNone.With(name)
+	if len(tags) > 0 {
+		event = catalog.GroupTags.With(name, message.ListOf(tags, ", "))
+	}
+	m.NoteAs(ctx, name, event)
 }

@@ -89,7 +89,12 @@ func removeVolume(ctx context.Context, m *member.Member, r *apipb.CsvRemoveReque
 	m.DB.View(func(s *pb.State) {
 		disk, dir = s.Disks[s.Volumes[name].GetDisk()].GetName(), s.Volumes[name].GetDirectory()
 	})
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeRemove{VolumeRemove: &pb.VolumeRemove{Name: name}}}); err != nil {
+	remove := &pb.Command{Kind: &pb.Command_VolumeRemove{VolumeRemove: &pb.VolumeRemove{Name: name}}}
+	contents, err := checkVolumeRemoval(ctx, m, remove)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := m.Propose(ctx, remove); err != nil {
 		return nil, err
 	}
 	err = m.UntilClosed(ctx, name, func(v *pb.Volume) error {
@@ -101,10 +106,11 @@ func removeVolume(ctx context.Context, m *member.Member, r *apipb.CsvRemoveReque
 	if err != nil {
 		return nil, err
 	}
+	noteContentsGone(ctx, m, name, contents)
 	if dir != "" {
 		if err := directory.New(dir).Unmark(ctx); err != nil {
 			return nil, catalog.VolumeMarkRemains.Err(name, err)
 		}
 	}
-	return &apipb.CsvRemoveResponse{Disk: disk + dir}, nil
+	return &apipb.CsvRemoveResponse{Disk: disk + dir, Contents: objectInfos(contents)}, nil
 }

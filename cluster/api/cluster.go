@@ -52,9 +52,14 @@ func (h *API) NodeAdd(ctx context.Context, r *connect.Request[apipb.NodeAddReque
 	var portals []string
 	m.DB.View(func(s *pb.State) { portals = append(portals, s.Portals...) })
 	for _, p := range portals {
-		if err := h.loginAll(ctx, p, others); err != nil {
+		err := h.loginAll(ctx, p, others)
+		if err == nil {
+			continue
+		}
+		if portalInUse(m.DB.Clone(), p) {
 			return err
 		}
+		tell.Warn("disks", "%v. Nothing is stored there: if that SAN is gone, see `clusterctl san logout --help`", err)
 	}
 	if err := m.Admit(ctx, others, tell); err != nil {
 		return err

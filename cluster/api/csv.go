@@ -1,8 +1,11 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -65,7 +68,7 @@ func (h *API) addVolume(ctx context.Context, m *member.Member, r *apipb.CsvAddRe
 		s = m.DB.Clone()
 		return &apipb.CsvAddResponse{Volume: answer.Volume(s, s.Volumes[name])}, nil
 	}
-	d, err := volumeDisk(s, r.Disk)
+	d, err := volumeDisk(s, r.Disk, func() map[string]bool { return lunsSeen(ctx, m) })
 	if err != nil {
 		return nil, err
 	}
@@ -124,8 +127,20 @@ func checkAddable(s *pb.State, d *pb.Disk, name string, coordinator uint64) erro
 	return nil
 }
 
-// volumeDisk returns the named disk, or the largest free one.
-func volumeDisk(s *pb.State, name string) (*pb.Disk, error) {
+// lunsSeen returns the identities of the LUNs that respond to this node.
+func lunsSeen(ctx context.Context, m *member.Member) map[string]bool {
+	seen := map[string]bool{}
+	targets, _ := m.Server.Targets(ctx, "") // without a list, the use of the disk reports the fault
+	for _, t := range targets {
+		for _, l := range t.LUNs {
+			seen[l.ID] = true
+		}
+	}
+	return seen
+}
+
+// volumeDisk returns the named disk, or the largest free one that is seen, if any is.
+func volumeDisk(s *pb.State, name string, seen func() map[string]bool) (*pb.Disk, error) {
 	if name != "" {
 		d, err := member.DiskNamed(s, name)
 		if err == nil && d.Role != pb.DiskRole_DISK_ROLE_AVAILABLE {
@@ -133,17 +148,17 @@ func volumeDisk(s *pb.State, name string) (*pb.Disk, error) {
 		}
 		return d, err
 	}
-	var best *pb.Disk
-	for _, d := range s.Disks {
-		if d.Role == pb.DiskRole_DISK_ROLE_AVAILABLE && (best == nil || d.Size > best.Size || d.Size == best.Size && d.Id < best.Id) {
-			best = d
-		}
+	inUse := func(d *pb.Disk) bool { return d.Role != pb.DiskRole_DISK_ROLE_AVAILABLE }
+	free := slices.DeleteFunc(slices.Collect(maps.Values(s.Disks)), inUse)
+	if len(free) == 0 {
+		return nil, connect.NewError(connect.CodeFailedPrecondition, catalog.NoFreeDisk.Err())
 	}
-	if best == nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition,
-			catalog.NoFreeDisk.Err())
+	slices.SortFunc(free, func(a, b *pb.Disk) int { return cmp.Or(cmp.Compare(b.Size, a.Size), cmp.Compare(a.Id, b.Id)) })
+	if len(free) == 1 {
+		return free[0], nil
 	}
-	return best, nil
+	responds := seen()
+	return free[max(0, slices.IndexFunc(free, func(d *pb.Disk) bool { return responds[d.Id] }))], nil
 }
 
 // checkTimeout limits a check, which reads every metadata block of the volume.

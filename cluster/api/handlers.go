@@ -36,6 +36,7 @@ func (h *API) Services() http.Handler {
 	mux.Handle(apipbconnect.NewClusterServiceHandler(h, opts))
 	mux.Handle(apipbconnect.NewInventoryServiceHandler(inventoryService{h}, opts))
 	mux.Handle(apipbconnect.NewQuotaServiceHandler(quotaService{h}, opts))
+	mux.Handle(apipbconnect.NewRemovalServiceHandler(removalService{h}, opts))
 	mux.Handle(apipbconnect.NewUploadServiceHandler(uploadService{h}, opts))
 	mux.Handle(keeperpbconnect.NewLeaseServiceHandler(h.Leases, bounded.Requests(bounded.Request)))
 	return mux

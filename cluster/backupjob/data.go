@@ -170,7 +170,7 @@ func (s Server) openFiles(ctx context.Context, job Job) (vmFiles, error) {
 			return o, err
 		}
 		for _, d := range o.settings.Disks {
-			if d.NoBackup {
+			if d.NoBackup && !job.handsOver() {
 				continue
 			}
 			files, formats, err := s.Host.OpenLayers(folder, d)
@@ -183,6 +183,9 @@ func (s Server) openFiles(ctx context.Context, job Job) (vmFiles, error) {
 		return o, nil
 	}, vmFiles.close)
 }
+
+// handsOver reports whether the job is the last transfer of a planned failover, which also carries the disks that backups leave out.
+func (j Job) handsOver() bool { return j.Standing.GetRole() == pb.ReplicaRole_REPLICA_ROLE_LEAVING }
 
 func offDisk(name string, files []*os.File, formats []string) capture.OffDisk {
 	d := capture.OffDisk{Name: name}

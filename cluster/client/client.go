@@ -40,6 +40,7 @@ type Client struct {
 	Enrolment apipbconnect.EnrolmentServiceClient
 	Accounts  apipbconnect.AccountServiceClient
 	Quotas    apipbconnect.QuotaServiceClient
+	Removals  apipbconnect.RemovalServiceClient
 	Uploads   apipbconnect.UploadServiceClient
 
 	transports []*http.Transport
@@ -95,6 +96,7 @@ func newClient(rt http.RoundTripper, url string, transports ...*http.Transport) 
 		Enrolment: apipbconnect.NewEnrolmentServiceClient(h, url),
 		Accounts:  apipbconnect.NewAccountServiceClient(h, url),
 		Quotas:    apipbconnect.NewQuotaServiceClient(h, url),
+		Removals:  apipbconnect.NewRemovalServiceClient(h, url),
 		Uploads:   apipbconnect.NewUploadServiceClient(h, url),
 
 		transports: transports,

@@ -195,6 +195,8 @@ var storageForms = []formCase{
 	{"volume-warn&name=Volume1", "warn=70 %25, 85%25", "csv set Volume1 --warn 70,85", `CsvSet volume: "Volume1" warn_at: [70, 85]`},
 	{"volume-unmap&name=Volume1", "on=yes", "csv unmap on Volume1", `CsvUnmap volume: "Volume1" on: true`},
 	{"disk-add&lun=naa.6004", "", "disk add naa.6004", `DiskAdd disk: "naa.6004"`},
+	{"disk-remove&disk=d3", "", "disk remove d3", `DiskRemove disk: "d3"`},
+	{"san-logout", "portal=san", "san logout san", `SanLogout portal: "san"`},
 	{"san-login", "portal=san", "san login san", `SanLogin portal: "san"`},
 	{
 		"san-login", "portal=san&user=s1&password=HUSH", "san login san --chap-user s1 --chap-password-file FILE",

@@ -78,6 +78,7 @@ var fixedResponses = map[protoreflect.Name]string{
 		nodes {name: "WS08R2-S1" signs: true}`,
 	"ClusterSet": "", "ClusterCpuSet": "", "ClusterUpgrade": "",
 	"CsvCheck": `files: 12 findings {what: TEXT}`, "CsvGrow": `from: 1099511627776 to: 2199023255552`,
+	"DiskRemove": "", "SanLogout": "", "NeedsShow": `needed_by {kind: "template" name: "gold"}`,
 	"CsvMaintenance": "", "CsvRemove": "", "CsvSet": "", "CsvUnmap": "", "DiskAdd": `added {name: "Cluster Disk 4"}`,
 	"SanList": `targets {iqn: "iqn.2026-01.com.example:san" luns {id: "naa.6001" url: "iscsi://192.168.0.1/iqn.2026-01.com.example:san/1"
 		size: 524288000} luns {id: "naa.6004" url: "iscsi://192.168.0.1/iqn.2026-01.com.example:san/4" size: 1099511627776 holds: TEXT}}`,

@@ -14,6 +14,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/depend"
 	"quorate/cluster/replica"
 	"quorate/cluster/vacate"
 	"quorate/disk/san"
@@ -124,7 +125,7 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 		if holds[id] != "" && !m.diskInUse(id) {
 			skipped = append(skipped, fmt.Sprintf("%s was added, but it contains %s: to use it for anything else, use --force", d.Url, holds[id]))
 		}
-		if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: d}}}); err != nil {
+		if err := m.addDisk(ctx, d); err != nil {
 			return added, skipped, err
 		}
 		added = append(added, d)
@@ -133,6 +134,21 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 		return nil, skipped, rpcerr.NotFound(catalog.LUNNotSeenByAll.Err(which))
 	}
 	return added, skipped, nil
+}
+
+// addDisk records a disk. If it is new, and all nodes reach it through one portal, nodes that are added later log in there too.
+func (m *Member) addDisk(ctx context.Context, d *pb.Disk) error {
+	portals, hasNewPortal := depend.PortalsOf(d), false
+	m.DB.View(func(s *pb.State) {
+		hasNewPortal = s.Disks[d.Id] == nil && len(portals) == 1 && !slices.Contains(s.Portals, portals[0])
+	})
+	if hasNewPortal {
+		if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_PortalAdd{PortalAdd: &pb.PortalAdd{Portal: portals[0]}}}); err != nil {
+			return err
+		}
+	}
+	_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: d}}})
+	return err
 }
 
 // seenLUNs is the LUNs that the nodes see. The maps are by ID.

@@ -3,6 +3,7 @@ package site
 import (
 	"context"
 	"os"
+	"path/filepath"
 	"time"
 
 	"connectrpc.com/connect"
@@ -104,7 +105,31 @@ func (h *Sites) ReplicaFailover(
 	if err := f.takeOver(context.WithoutCancel(ctx), take); err != nil {
 		return err
 	}
+	f.reportEmptyDisks(context.WithoutCancel(ctx), point)
 	return f.activate(ctx, done)
+}
+
+// reportEmptyDisks names the disks of which the restore point has no data, because backups leave them out.
+func (f *failover) reportEmptyDisks(ctx context.Context, point protection.Point) {
+	if point.ID == "" {
+		return
+	}
+	from, err := f.fromPoint(ctx, point, f.folder)
+	if err != nil {
+		return // the VM was just made from these files, and must not wait for a warning
+	}
+	settings, _ := from.Original()
+	var empty []string
+	for _, d := range settings.Disks {
+		if _, has := from.Sizes[d.Path]; d.NoBackup && !has {
+			empty = append(empty, filepath.Base(d.Path))
+		}
+	}
+	if len(empty) > 0 {
+		warning := catalog.ReplicaDisksEmpty.With(f.name, message.ListOf(empty, ", "))
+		f.reportStep(catalog.StepWarning.With(warning))
+		f.m.NoteAs(ctx, f.name, warning)
+	}
 }
 
 // activate makes the VM highly available if necessary, and starts it unless it is to stay off. If the caller disconnects, only the

@@ -94,8 +94,9 @@ func (c *cmdCsvRemove) command() *cobra.Command {
 		Use: "remove VOLUME", Short: "Remove a shared volume from the cluster", Args: cobra.ExactArgs(1),
 		Long: `Unmounts a shared volume on every node and removes it from the cluster. Its disk becomes available
 and keeps all data: ` + "`csv add DISK --keep`" + ` adds the volume again, to this or another cluster. If
-there are VMs on the volume, the command lists them and changes nothing: remove them from the
-cluster first.`,
+highly available VMs or the replicas of a peer are on the volume, or other VMs use its files, the
+command lists them and changes nothing. Other VMs, templates and the trash leave the cluster with
+the volume; ` + "`explain needs volume`" + ` shows them beforehand.`,
 		Example:           "  clusterctl csv remove Volume1",
 		ValidArgsFunction: firstArgOnly(c.app.names(volumeNames)),
 		RunE:              c.app.once(c.run),
@@ -108,8 +109,12 @@ func (c *cmdCsvRemove) run(ctx context.Context, cl *client.Client, args []string
 		return err
 	}
 	if c.app.asJSON() {
-		return c.app.printJSON(map[string]string{"name": args[0], "disk": res.Msg.Disk})
+		return c.app.printJSON(map[string]any{"name": args[0], "disk": res.Msg.Disk, "contents": each(res.Msg.Contents, message)})
 	}
 	c.app.printf("%s was removed from the cluster. Its data is still on %s.\n", args[0], res.Msg.Disk)
+	if len(res.Msg.Contents) > 0 {
+		c.app.printf("These have left the cluster with it, and return if the volume is added again:\n")
+		c.app.grid(objectTable(res.Msg.Contents))
+	}
 	return nil
 }

@@ -16,10 +16,10 @@ func init() { commands = append(commands, func(a *app) maker { return nounDisk{a
 type nounDisk struct{ app *app }
 
 func (n nounDisk) command() *cobra.Command {
-	return noun("disk", "List the cluster's disks, and add LUNs",
+	return noun("disk", "List, add and remove the cluster's disks",
 		"A disk is a LUN that all nodes see. It is available, is the witness, contains a shared\n"+
 			"volume, or belongs to a group (see clusterctl resource --help).",
-		"  clusterctl disk list\n  clusterctl disk add", &cmdDiskList{n.app}, &cmdDiskAdd{n.app})
+		"  clusterctl disk list\n  clusterctl disk add", &cmdDiskList{n.app}, &cmdDiskAdd{n.app}, &cmdDiskRemove{n.app})
 }
 
 type cmdDiskList struct{ app *app }

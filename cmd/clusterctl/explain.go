@@ -24,7 +24,8 @@ func (n nounExplain) command() *cobra.Command {
 		`Explains events, the current state of an object, and the cluster's decisions. To explain a
 decision, the command runs the cluster's own decision code on the current state.`,
 		"  clusterctl explain event latest\n  clusterctl explain vm vWS08-SQL01\n  clusterctl explain node s1",
-		&cmdExplainVM{n.app}, &cmdExplainGroup{cmdExplainVM(n)}, &cmdExplainVolume{n.app}, &cmdExplainNode{n.app}, &cmdExplainEvent{n.app})
+		&cmdExplainVM{n.app}, &cmdExplainGroup{cmdExplainVM(n)}, &cmdExplainVolume{n.app}, &cmdExplainNode{n.app}, &cmdExplainEvent{n.app},
+		&cmdExplainNeeds{n.app})
 }
 
 type verdictJSON struct {

@@ -22,11 +22,11 @@ func init() { commands = append(commands, func(a *app) maker { return nounSan{a}
 type nounSan struct{ app *app }
 
 func (n nounSan) command() *cobra.Command {
-	return noun("san", "List iSCSI targets and LUNs, and log in to them",
+	return noun("san", "List iSCSI targets and LUNs, and log in and out",
 		"These commands work on the server on which they run, even if it does not belong to a cluster\nyet. Only paths needs a cluster, "+
 			"and shows all its nodes.",
 		"  clusterctl san discover 192.168.0.1:3260\n  clusterctl san list",
-		&cmdSanDiscover{app: n.app}, &cmdSanLogin{app: n.app}, &cmdSanList{n.app}, &cmdSanPaths{n.app})
+		&cmdSanDiscover{app: n.app}, &cmdSanLogin{app: n.app}, &cmdSanLogout{n.app}, &cmdSanList{n.app}, &cmdSanPaths{n.app})
 }
 
 // chapFlags are the names and secrets of a login (CHAP, RFC 1994).

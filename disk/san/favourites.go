@@ -81,6 +81,24 @@ func (s *San) forget(target string) error {
 	return s.storeLocked(next)
 }
 
+func (s *San) forgetPortal(portal string) (targets []string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var next []favourite
+	for _, f := range s.mu.favourites {
+		// The file may have been edited, and then lack the port.
+		if stored, _ := iscsi.ReadPortal(f.Portal); stored == portal {
+			targets = append(targets, f.Target)
+		} else {
+			next = append(next, f)
+		}
+	}
+	if len(targets) == 0 {
+		return nil, fmt.Errorf("log out of %s: %w", portal, ErrNotFound)
+	}
+	return targets, s.storeLocked(next)
+}
+
 func (s *San) storeLocked(next []favourite) error {
 	text, err := yaml.Marshal(file{next})
 	if err != nil {

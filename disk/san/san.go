@@ -205,6 +205,18 @@ func (s *San) Login(ctx context.Context, portal, target string, chap iscsi.CHAP)
 // Logout forgets a target. Open LUNs of that target keep working until they are closed.
 func (s *San) Logout(target string) error { return s.forget(target) }
 
+// LogoutOfPortal forgets the logins at a portal (host:port), and returns their targets. It returns ErrNotFound if there are none.
+func (s *San) LogoutOfPortal(portal string) (targets []string, err error) {
+	if targets, err = s.forgetPortal(portal); err != nil {
+		return nil, err
+	}
+	for _, target := range targets { // otherwise the portal would count as a lost path
+		others := slices.DeleteFunc(s.book.Portals(target), func(other string) bool { return other == portal })
+		err = errors.Join(err, s.book.Set(target, others...))
+	}
+	return targets, err
+}
+
 // List lists the favourites with their LUNs as they are seen now, and then the LUNs of the kernel.
 func (s *San) List(ctx context.Context) ([]Target, error) {
 	return s.list(ctx, true), nil

@@ -26,6 +26,7 @@ var (
 	ReplicaFailedOver = event("replica-failed-over", byState, "{vm} was failed over from {peer} to this cluster {how}")
 	ReplicaTested     = event("replica-tested", info,
 		"{target:vm} was created from the restore point {id} of the replica of {machine:vm}")
+	ReplicaDisksEmpty = event("replica-disks-empty", warning, "these disks of {vm} are empty here, because replicas leave them out: {disks}")
 )
 
 // Refusals about peers and replicas.

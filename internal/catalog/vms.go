@@ -37,6 +37,8 @@ var (
 	GuestRestartedElsewhere = event("guest-restarted.elsewhere", warning,
 		"{vm} is being stopped on {node}, to start on another node: {reason}")
 	GuestRestarted = event("guest-restarted", warning, "{vm} is being restarted on {node}: {reason}")
+	GroupTags      = event("group-tags", info, "{vm} now has the tags {tags}")
+	GroupTagsNone  = event("group-tags.none", info, "{vm} now has no tags")
 )
 
 // Refusals about VMs and groups.

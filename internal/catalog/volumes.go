@@ -44,6 +44,9 @@ var (
 	VolumeUnmapFailed = event("volume-unmap.failed", warning,
 		"{volume} cannot return free space to the SAN: {fault}. The coordinator retries; to test the SAN again, run `{action}`",
 		"csv unmap on {volume:sh}")
+	DiskRemoved          = event("disk-removed", info, "{disk} ({id}) is no longer a disk of the cluster")
+	PortalRemoved        = event("portal-removed", info, "new nodes no longer log in to {portal}")
+	VolumeRemovedWithVMs = event("volume-removed.with-vms", info, "{count} VMs or templates have left the cluster with {volume}: {vms:vm}")
 )
 
 // Refusals about disks and volumes.

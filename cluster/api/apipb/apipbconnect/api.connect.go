@@ -39,6 +39,8 @@ const (
 	InventoryServiceName = "quorate.api.v1.InventoryService"
 	// UploadServiceName is the fully-qualified name of the UploadService service.
 	UploadServiceName = "quorate.api.v1.UploadService"
+	// RemovalServiceName is the fully-qualified name of the RemovalService service.
+	RemovalServiceName = "quorate.api.v1.RemovalService"
 	// QuotaServiceName is the fully-qualified name of the QuotaService service.
 	QuotaServiceName = "quorate.api.v1.QuotaService"
 )
@@ -617,6 +619,15 @@ const (
 	// UploadServiceUploadCancelProcedure is the fully-qualified name of the UploadService's
 	// UploadCancel RPC.
 	UploadServiceUploadCancelProcedure = "/quorate.api.v1.UploadService/UploadCancel"
+	// RemovalServiceNeedsShowProcedure is the fully-qualified name of the RemovalService's NeedsShow
+	// RPC.
+	RemovalServiceNeedsShowProcedure = "/quorate.api.v1.RemovalService/NeedsShow"
+	// RemovalServiceDiskRemoveProcedure is the fully-qualified name of the RemovalService's DiskRemove
+	// RPC.
+	RemovalServiceDiskRemoveProcedure = "/quorate.api.v1.RemovalService/DiskRemove"
+	// RemovalServiceSanLogoutProcedure is the fully-qualified name of the RemovalService's SanLogout
+	// RPC.
+	RemovalServiceSanLogoutProcedure = "/quorate.api.v1.RemovalService/SanLogout"
 	// QuotaServiceQuotaListProcedure is the fully-qualified name of the QuotaService's QuotaList RPC.
 	QuotaServiceQuotaListProcedure = "/quorate.api.v1.QuotaService/QuotaList"
 	// QuotaServiceQuotaSetProcedure is the fully-qualified name of the QuotaService's QuotaSet RPC.
@@ -6960,6 +6971,134 @@ func (UnimplementedUploadServiceHandler) UploadList(context.Context, *connect.Re
 
 func (UnimplementedUploadServiceHandler) UploadCancel(context.Context, *connect.Request[apipb.UploadCancelRequest]) (*connect.Response[apipb.UploadCancelResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.UploadService.UploadCancel is not implemented"))
+}
+
+// RemovalServiceClient is a client for the quorate.api.v1.RemovalService service.
+type RemovalServiceClient interface {
+	// NeedsShow lists what needs an object, and what it needs.
+	NeedsShow(context.Context, *connect.Request[apipb.NeedsShowRequest]) (*connect.Response[apipb.NeedsShowResponse], error)
+	// DiskRemove removes a disk that nothing needs from the cluster. Its LUN is not changed, and need not be reachable.
+	DiskRemove(context.Context, *connect.Request[apipb.DiskRemoveRequest]) (*connect.Response[apipb.DiskRemoveResponse], error)
+	// SanLogout forgets this node's logins to a portal that no disk needs. Nodes that are added later do not log in to it.
+	SanLogout(context.Context, *connect.Request[apipb.SanLogoutRequest]) (*connect.Response[apipb.SanLogoutResponse], error)
+}
+
+// NewRemovalServiceClient constructs a client for the quorate.api.v1.RemovalService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewRemovalServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) RemovalServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	removalServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("RemovalService").Methods()
+	return &removalServiceClient{
+		needsShow: connect.NewClient[apipb.NeedsShowRequest, apipb.NeedsShowResponse](
+			httpClient,
+			baseURL+RemovalServiceNeedsShowProcedure,
+			connect.WithSchema(removalServiceMethods.ByName("NeedsShow")),
+			connect.WithClientOptions(opts...),
+		),
+		diskRemove: connect.NewClient[apipb.DiskRemoveRequest, apipb.DiskRemoveResponse](
+			httpClient,
+			baseURL+RemovalServiceDiskRemoveProcedure,
+			connect.WithSchema(removalServiceMethods.ByName("DiskRemove")),
+			connect.WithClientOptions(opts...),
+		),
+		sanLogout: connect.NewClient[apipb.SanLogoutRequest, apipb.SanLogoutResponse](
+			httpClient,
+			baseURL+RemovalServiceSanLogoutProcedure,
+			connect.WithSchema(removalServiceMethods.ByName("SanLogout")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// removalServiceClient implements RemovalServiceClient.
+type removalServiceClient struct {
+	needsShow  *connect.Client[apipb.NeedsShowRequest, apipb.NeedsShowResponse]
+	diskRemove *connect.Client[apipb.DiskRemoveRequest, apipb.DiskRemoveResponse]
+	sanLogout  *connect.Client[apipb.SanLogoutRequest, apipb.SanLogoutResponse]
+}
+
+// NeedsShow calls quorate.api.v1.RemovalService.NeedsShow.
+func (c *removalServiceClient) NeedsShow(ctx context.Context, req *connect.Request[apipb.NeedsShowRequest]) (*connect.Response[apipb.NeedsShowResponse], error) {
+	return c.needsShow.CallUnary(ctx, req)
+}
+
+// DiskRemove calls quorate.api.v1.RemovalService.DiskRemove.
+func (c *removalServiceClient) DiskRemove(ctx context.Context, req *connect.Request[apipb.DiskRemoveRequest]) (*connect.Response[apipb.DiskRemoveResponse], error) {
+	return c.diskRemove.CallUnary(ctx, req)
+}
+
+// SanLogout calls quorate.api.v1.RemovalService.SanLogout.
+func (c *removalServiceClient) SanLogout(ctx context.Context, req *connect.Request[apipb.SanLogoutRequest]) (*connect.Response[apipb.SanLogoutResponse], error) {
+	return c.sanLogout.CallUnary(ctx, req)
+}
+
+// RemovalServiceHandler is an implementation of the quorate.api.v1.RemovalService service.
+type RemovalServiceHandler interface {
+	// NeedsShow lists what needs an object, and what it needs.
+	NeedsShow(context.Context, *connect.Request[apipb.NeedsShowRequest]) (*connect.Response[apipb.NeedsShowResponse], error)
+	// DiskRemove removes a disk that nothing needs from the cluster. Its LUN is not changed, and need not be reachable.
+	DiskRemove(context.Context, *connect.Request[apipb.DiskRemoveRequest]) (*connect.Response[apipb.DiskRemoveResponse], error)
+	// SanLogout forgets this node's logins to a portal that no disk needs. Nodes that are added later do not log in to it.
+	SanLogout(context.Context, *connect.Request[apipb.SanLogoutRequest]) (*connect.Response[apipb.SanLogoutResponse], error)
+}
+
+// NewRemovalServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewRemovalServiceHandler(svc RemovalServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	removalServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("RemovalService").Methods()
+	removalServiceNeedsShowHandler := connect.NewUnaryHandler(
+		RemovalServiceNeedsShowProcedure,
+		svc.NeedsShow,
+		connect.WithSchema(removalServiceMethods.ByName("NeedsShow")),
+		connect.WithHandlerOptions(opts...),
+	)
+	removalServiceDiskRemoveHandler := connect.NewUnaryHandler(
+		RemovalServiceDiskRemoveProcedure,
+		svc.DiskRemove,
+		connect.WithSchema(removalServiceMethods.ByName("DiskRemove")),
+		connect.WithHandlerOptions(opts...),
+	)
+	removalServiceSanLogoutHandler := connect.NewUnaryHandler(
+		RemovalServiceSanLogoutProcedure,
+		svc.SanLogout,
+		connect.WithSchema(removalServiceMethods.ByName("SanLogout")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/quorate.api.v1.RemovalService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case RemovalServiceNeedsShowProcedure:
+			removalServiceNeedsShowHandler.ServeHTTP(w, r)
+		case RemovalServiceDiskRemoveProcedure:
+			removalServiceDiskRemoveHandler.ServeHTTP(w, r)
+		case RemovalServiceSanLogoutProcedure:
+			removalServiceSanLogoutHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedRemovalServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedRemovalServiceHandler struct{}
+
+func (UnimplementedRemovalServiceHandler) NeedsShow(context.Context, *connect.Request[apipb.NeedsShowRequest]) (*connect.Response[apipb.NeedsShowResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RemovalService.NeedsShow is not implemented"))
+}
+
+func (UnimplementedRemovalServiceHandler) DiskRemove(context.Context, *connect.Request[apipb.DiskRemoveRequest]) (*connect.Response[apipb.DiskRemoveResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RemovalService.DiskRemove is not implemented"))
+}
+
+func (UnimplementedRemovalServiceHandler) SanLogout(context.Context, *connect.Request[apipb.SanLogoutRequest]) (*connect.Response[apipb.SanLogoutResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RemovalService.SanLogout is not implemented"))
 }
 
 // QuotaServiceClient is a client for the quorate.api.v1.QuotaService service.

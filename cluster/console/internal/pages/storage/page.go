@@ -77,7 +77,11 @@ func disksPanel(a ui.Request) ui.Panel {
 				usedBy, owner = volume.Name, volume.Coordinator
 			}
 		}
-		p.Rows = append(p.Rows, ui.PanelRow{ID: d.Id, Cells: []ui.PanelCell{
+		var buttons []ui.Opener
+		if d.Role == "available" {
+			buttons = append(buttons, a.Opener("disk-remove", a.T("Remove"), "disk", d.Name))
+		}
+		p.Rows = append(p.Rows, ui.PanelRow{ID: d.Id, Buttons: buttons, Cells: []ui.PanelCell{
 			{Text: d.Name, Detail: d.Id},
 			{Text: a.Word(d.Role), Detail: usedBy},
 			ui.SizeCell(d.Size), a.StateCell(d.State, message.Text{}),

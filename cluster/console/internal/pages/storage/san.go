@@ -19,7 +19,8 @@ import (
 // sanPage lists the LUNs that this node sees, and the paths of all nodes to the disks.
 func sanPage(a ui.Request) error {
 	a.Health = a.Worst(a.T("The SAN, as %s sees it", a.Node), "san-path", "path")
-	a.OfferButtons(a.Opener("san-login", a.T("Log in to a portal")), a.Opener("disk-add", a.T("Add all LUNs")))
+	a.OfferButtons(a.Opener("san-login", a.T("Log in to a portal")), a.Opener("disk-add", a.T("Add all LUNs")),
+		a.Opener("san-logout", a.T("Log out of a portal")))
 	luns := ui.Panel{
 		ID: "luns", Title: a.T("LUNs"), Columns: a.Headings("LUN", "Size", "Content", "Disk"), Empty: a.T("This node sees no LUN."),
 	}

@@ -34,7 +34,9 @@ var Section = ui.Section{
 		"volume-warn":      setVolumeWarnings,
 		"volume-unmap":     setVolumeUnmap,
 		"san-login":        logInToSAN,
+		"san-logout":       logOutOfSAN,
 		"disk-add":         addDisks,
+		"disk-remove":      removeDisk,
 	},
 	Acts: map[string]ui.Action{
 		"coordinate": {

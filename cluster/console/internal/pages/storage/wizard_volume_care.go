@@ -116,8 +116,9 @@ var removeVolume = ui.Wizard{
 	Title: "Remove a volume", Intro: "Its data stays on the disk, and you can add the volume again.",
 	Back: ui.BackTo("/storage"), Fields: ui.Carrying("name"),
 	Prepare: onVolume(func(a ui.Request, _ ui.Input, v *apipb.VolumeInfo) (ui.Plan, error) {
+		space := ui.Fact{Name: a.T("Space"), Text: ui.UsageCell(v.Used, v.Size).Text}
 		return ui.Plan{
-			Title: a.T("Remove %s?", v.Name), Facts: []ui.Fact{{Name: a.T("Space"), Text: ui.UsageCell(v.Used, v.Size).Text}},
+			Title: a.T("Remove %s?", v.Name), Facts: append([]ui.Fact{space}, userFacts(a, "volume", v.Name)...),
 			Command: ui.Clusterctl("csv remove", v.Name),
 			Run:     ui.Calling(ui.Service.CsvRemove, &apipb.CsvRemoveRequest{Volume: v.Name}, i18n.Say("%s was removed.", v.Name)),
 		}, nil

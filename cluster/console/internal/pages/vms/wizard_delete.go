@@ -36,6 +36,12 @@ var deleteMachine = ui.Wizard{
 				return ui.Outcome{Text: i18n.Say("%s was deleted.", name), Next: []ui.Link{{Path: "/machines", Text: "VMs"}}}
 			}),
 		}
+		if keep := res.Msg.TrashKeepMs; keep > 0 {
+			p.Warning = a.T("The trash keeps the VM for %s, unless its volume runs short of space.", a.SpanText(keep))
+		}
+		if res.Msg.Saved {
+			p.Warning += " " + a.T("Its saved memory will be lost.")
+		}
 		if len(res.Msg.Foreign) > 0 {
 			p.Facts = append(p.Facts, ui.Fact{Name: a.T("Deleted with it"), Text: strings.Join(res.Msg.Foreign, ", ")})
 		}
