@@ -232,7 +232,7 @@ var tools = []string{
 	"internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit",
 	"internal/secret", "internal/limit", "internal/qga", "internal/netbridge", "internal/qemucaps", "internal/child",
 	"internal/knowndir", "internal/sparse",
-	"internal/charset", "internal/vmwords", "internal/vmsetting", "internal/sshdir", "internal/qemudisk",
+	"internal/chain", "internal/charset", "internal/vmwords", "internal/vmsetting", "internal/sshdir", "internal/qemudisk",
 	"internal/hold", "internal/mounttable", "internal/qcow2header", "internal/rpcerr", "internal/beneath",
 }
 
