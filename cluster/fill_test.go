@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	pb "quorate/cluster/clusterpb"
 )
@@ -116,5 +117,14 @@ func TestTargetStaysWhileAVMNeedsIt(t *testing.T) {
 	d.refused(&pb.Command{Kind: &pb.Command_BackupTargetRemove{BackupTargetRemove: &pb.BackupTargetRemove{Name: "nas"}}}, "disks of sql")
 	if other := FillingFrom(d.s, &pb.FillSource{Target: "nas", Directory: "sql", Point: "p2"}); other != "" {
 		t.Errorf("%s holds a restore point that it does not need", other)
+	}
+}
+
+func TestShutdownPlanStopsAVMWhoseDisksAreCopied(t *testing.T) {
+	d := withFill(t)
+	const timeout = 10 * time.Second
+	plan := PlanShutdown(d.s, false, func(string) time.Duration { return timeout })
+	if w := plan.Waves; len(w) != 1 || len(w[0].Saved) > 0 || len(w[0].Stopped) != 1 || plan.Estimate < savePatience+timeout {
+		t.Errorf("the plan is %+v, want the VM stopped after the wait for its save", plan)
 	}
 }

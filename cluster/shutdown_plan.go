@@ -72,6 +72,12 @@ func savesInShutdown(g *pb.Group, stop bool) bool {
 	return !stop && g.Type == TypeVM && (g.Status.GetState() != pb.GroupState_GROUP_STATE_PAUSED || pausedOnRequest(g))
 }
 
+// saveIsHeldUp reports whether a shutdown that begins now would stop a VM after savePatience, because its save is refused. A shutdown
+// cancels migrations, and lets saves end.
+func saveIsHeldUp(s *pb.State, g *pb.Group) bool {
+	return isOnline(g) && g.Migration == nil && g.Saving == nil && (&Database{s: s}).refuseSave(g) != nil
+}
+
 // measuredSaveRate returns the MiB of memory per second that a complete shutdown has saved, or 0 if it has stopped a VM, which
 // takes a time that does not depend on memory.
 func measuredSaveRate(s *pb.State) uint64 {
@@ -117,11 +123,18 @@ func PlanShutdown(s *pb.State, stop bool, stopTime func(name string) time.Durati
 		var out ShutdownWave
 		var stopping, timeout time.Duration
 		for _, g := range w.groups {
-			timeout = max(timeout, stopTime(g.Name))
-			if savesInShutdown(g, stop) {
-				out.Saved, out.MemoryMiB = append(out.Saved, g.Name), out.MemoryMiB+g.MemoryMib
+			saves, waits := savesInShutdown(g, stop), time.Duration(0)
+			if saves && saveIsHeldUp(s, g) {
+				saves = false
+				waits = savePatience
+			}
+			timeout = max(timeout, waits+stopTime(g.Name))
+			if saves {
+				out.Saved = append(out.Saved, g.Name)
+				out.MemoryMiB += g.MemoryMib
 			} else {
-				out.Stopped, stopping = append(out.Stopped, g.Name), max(stopping, min(stopTime(g.Name), assumedStopTime))
+				out.Stopped = append(out.Stopped, g.Name)
+				stopping = max(stopping, waits+min(stopTime(g.Name), assumedStopTime))
 			}
 		}
 		own := time.Duration(out.MemoryMiB*1000/p.SaveRate) * time.Millisecond
