@@ -119,7 +119,7 @@ scenarios: lab-deps build ## failure scenarios on the lab, with a log of each st
 	$(GO) test -v -count=1 -timeout 120m ./test/scenarios -all -run 'TestScenarios/($(RUN))'
 
 .PHONY: test-pairs
-test-pairs: lab-deps ## every ordered pair of operations on one VM, on the lab; RUN=first/second for some of them: 10 minutes
+test-pairs: lab-deps ## every ordered pair of operations on one VM, on the lab; RUN=first/second for some of them: half an hour
 	QUORATE_PAIRS=1 $(GO) test -count=1 -parallel 4 -timeout 60m ./test/pairs -run '/$(RUN)'
 
 .PHONY: chaos

@@ -173,6 +173,9 @@ func changeHere(ctx context.Context, m *member.Member, task *pb.TaskBegin, chang
 			err = errJustMoved(task.Machine)
 		}
 		if err == nil {
+			err = m.UntilRevertIsWritten(ctx, task.Machine, at.folder)
+		}
+		if err == nil {
 			ctx, err = m.Claims.Commit(ctx)
 		}
 		if err != nil {
