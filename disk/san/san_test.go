@@ -97,6 +97,25 @@ func TestFavourites(t *testing.T) {
 	}
 }
 
+func TestLogoutOfAPortalThatIsOff(t *testing.T) {
+	target, portal := startTarget(t, func(*tgt.Options) {})
+	dir := t.TempDir()
+	s := openSan(t, dir)
+	if _, err := s.Login(t.Context(), portal, "", iscsi.CHAP{}); err != nil {
+		t.Fatal(err)
+	}
+	target.Kill()
+	if _, err := s.LogoutOfPortal("192.0.2.1:3260"); !errors.Is(err, ErrNotFound) {
+		t.Errorf("LogoutOfPortal of another portal = %v, want ErrNotFound", err)
+	}
+	if targets, err := s.LogoutOfPortal(portal); err != nil || len(targets) != 1 || targets[0] != testIQN {
+		t.Errorf("LogoutOfPortal = %q, %v; want %s", targets, err, testIQN)
+	}
+	if kept, err := openSan(t, dir).List(t.Context()); err != nil || len(kept) > 0 {
+		t.Errorf("List after a restart = %+v, %v; want no target", kept, err)
+	}
+}
+
 // TestCHAP checks that a secret is saved and reused, and that a wrong secret saves nothing.
 func TestCHAP(t *testing.T) {
 	ctx := t.Context()
