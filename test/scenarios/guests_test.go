@@ -38,8 +38,7 @@ func untilAgent(s *stage.Stage, at, state string) {
 
 // countResets counts how often the VM was reset or moved because it was unhealthy.
 func countResets(s *stage.Stage) int {
-	out := s.Must("s1", "events", "-o", "json")
-	return strings.Count(out, `"guest-reset"`) + strings.Count(out, `"guest-moved"`) + strings.Count(out, `"guest-restarted"`)
+	return len(eventsOf(s, "guest-reset")) + len(eventsOf(s, "guest-moved")) + len(eventsOf(s, "guest-restarted"))
 }
 
 // watch enables health monitoring of the VM, with the given action after ten seconds and no limit on repeats.
