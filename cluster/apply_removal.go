@@ -8,9 +8,6 @@ import (
 	"quorate/internal/catalog"
 )
 
-// removalFormat is the first database format in which disks and portals can be removed, and a peer keeps its volume.
-const removalFormat = 17
-
 // refuseNeeded refuses the removal of an object that another one needs.
 func (d *Database) refuseNeeded(kind depend.Kind, name string) *pb.Result {
 	object := depend.Object{Kind: kind, Name: name}

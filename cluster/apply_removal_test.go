@@ -37,12 +37,3 @@ func TestSANIsRetiredFromTheTop(t *testing.T) {
 		t.Errorf("the next disk is %s, want Cluster Disk 5, since Cluster Disk 4 exists", name)
 	}
 }
-
-func TestVolumeOfAPeerIsNotRemoved(t *testing.T) {
-	d := twoVolumes(t)
-	d.s.Peers = map[string]*pb.Peer{"far": {Name: "far", Volume: "Volume2"}}
-	remove := &pb.Command{Kind: &pb.Command_VolumeRemove{VolumeRemove: &pb.VolumeRemove{Name: "Volume2"}}}
-	d.refused(remove, "the replicas of the cluster far")
-	d.s.Cluster.Format = removalFormat - 1 // as older nodes decide
-	d.must(remove)
-}

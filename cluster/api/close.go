@@ -82,19 +82,32 @@ func (h *API) CsvRemove(
 	return byMember(h, func(m *member.Member) (*apipb.CsvRemoveResponse, error) { return removeVolume(ctx, m, r.Msg) })
 }
 
-func removeVolume(ctx context.Context, m *member.Member, r *apipb.CsvRemoveRequest) (_ *apipb.CsvRemoveResponse, err error) {
-	name := r.Volume
+func removeVolume(ctx context.Context, m *member.Member, r *apipb.CsvRemoveRequest) (*apipb.CsvRemoveResponse, error) {
+	contents, err := checkVolumeRemoval(ctx, m, volumeRemoval(r.Volume))
+	if err != nil {
+		return nil, err
+	}
+	res, err := releaseVolume(ctx, m, r.Volume)
+	if err != nil {
+		return nil, err
+	}
+	noteContentsGone(ctx, m, r.Volume, contents)
+	res.Contents = objectInfos(contents)
+	return res, nil
+}
+
+func volumeRemoval(name string) *pb.Command {
+	return &pb.Command{Kind: &pb.Command_VolumeRemove{VolumeRemove: &pb.VolumeRemove{Name: name}}}
+}
+
+// releaseVolume removes a volume even if a peer or a VM elsewhere needs it, as the end of the whole cluster does.
+func releaseVolume(ctx context.Context, m *member.Member, name string) (_ *apipb.CsvRemoveResponse, err error) {
 	disk := ""
 	dir := ""
 	m.DB.View(func(s *pb.State) {
 		disk, dir = s.Disks[s.Volumes[name].GetDisk()].GetName(), s.Volumes[name].GetDirectory()
 	})
-	remove := &pb.Command{Kind: &pb.Command_VolumeRemove{VolumeRemove: &pb.VolumeRemove{Name: name}}}
-	contents, err := checkVolumeRemoval(ctx, m, remove)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := m.Propose(ctx, remove); err != nil {
+	if _, err := m.Propose(ctx, volumeRemoval(name)); err != nil {
 		return nil, err
 	}
 	err = m.UntilClosed(ctx, name, func(v *pb.Volume) error {
@@ -106,11 +119,10 @@ func removeVolume(ctx context.Context, m *member.Member, r *apipb.CsvRemoveReque
 	if err != nil {
 		return nil, err
 	}
-	noteContentsGone(ctx, m, name, contents)
 	if dir != "" {
 		if err := directory.New(dir).Unmark(ctx); err != nil {
 			return nil, catalog.VolumeMarkRemains.Err(name, err)
 		}
 	}
-	return &apipb.CsvRemoveResponse{Disk: disk + dir, Contents: objectInfos(contents)}, nil
+	return &apipb.CsvRemoveResponse{Disk: disk + dir}, nil
 }

@@ -49,7 +49,7 @@ func (h *API) ClusterDestroy(
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
 		tell.Say("volumes", "close %s, which keeps its data", name)
-		if _, err := removeVolume(ctx, m, &apipb.CsvRemoveRequest{Volume: name}); err != nil {
+		if _, err := releaseVolume(ctx, m, name); err != nil {
 			return err
 		}
 	}

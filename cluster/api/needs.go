@@ -149,7 +149,7 @@ func checkVolumeRemoval(ctx context.Context, m *member.Member, remove *pb.Comman
 	if tried := cluster.Try(s, remove); tried.Code != pb.Code_CODE_OK {
 		return nil, &replica.RefusedError{Result: tried}
 	}
-	users := depend.UsersOf(depend.All(s), volume) // Apply asks this only from format 17 on
+	users := depend.UsersOf(depend.All(s), volume)
 	stored := readStoredNeeds(ctx, m)
 	if !slices.Contains(stored.unreadable, volume.Name) {
 		users = append(users, depend.UsersOf(stored.others, volume)...)

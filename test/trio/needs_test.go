@@ -119,3 +119,12 @@ func TestPlannedFailoverCarriesExcludedDisks(t *testing.T) {
 		t.Errorf("no step or event of a forced failover names the disk that is empty:\n%s", steps)
 	}
 }
+
+func TestVolumeOfAPeerIsNotRemoved(t *testing.T) {
+	t.Parallel()
+	_, b := twoSites(t)
+	_, err := b.api.CsvRemove(t.Context(), connect.NewRequest(&apipb.CsvRemoveRequest{Volume: Volume}))
+	if err == nil || !strings.Contains(err.Error(), "the replicas of the cluster trio") {
+		t.Fatalf("the removal of the volume with the replicas = %v, want a refusal that names the peer", err)
+	}
+}
