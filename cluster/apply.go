@@ -33,6 +33,8 @@ var appliers = [...]func(*Database, *pb.Command) *pb.Result{
 	(*Database).applyKnownDirectory,
 	(*Database).applyTrash,
 	(*Database).applyQuota,
+	(*Database).applyChecks,
+	(*Database).applyAcknowledgement,
 	(*Database).applyVirtualNetwork,
 }
 

@@ -22,6 +22,8 @@ const ReportKind = "backup-report"
 const (
 	// reportPeriod is how far a report looks back.
 	reportPeriod = 24 * time.Hour
+	// recentPoint is the highest age of a recent restore point of a VM without a schedule.
+	recentPoint = 7 * 24 * time.Hour
 	// maxReportLines and maxReportLine limit each section of a report, which is stored in the database, in lines and characters.
 	maxReportLines = 200
 	maxReportLine  = 240
@@ -62,6 +64,7 @@ func ReportOnBackups(s *pb.State, now time.Time, zones Zones) *pb.BackupReport {
 		done        = reportSection{heading: "Backed up in the last 24 hours"}
 		verified    = reportSection{heading: "Verified in the last 24 hours"}
 	)
+	unprotected := 0
 	since := now.Add(-reportPeriod).UnixMilli()
 	overdue := Overdue(s, now, zones)
 	zone := reportZone(s, zones)
@@ -93,13 +96,17 @@ func ReportOnBackups(s *pb.State, now time.Time, zones Zones) *pb.BackupReport {
 				verified.add("%s@%s in %s is intact, and was not booted", name, check.Point, target)
 			}
 		}
+		isScheduled := slices.ContainsFunc(schedules, func(b *pb.BackupSchedule) bool { return Covers(b, g) })
+		if overdue[name] != "" || newest == 0 || !isScheduled && newest < now.Add(-recentPoint).UnixMilli() {
+			unprotected++
+		}
 		if overdue[name] != "" {
 			late.add("%s: %s, and the schedule %s should have made a later one", name, latest, overdue[name])
-		} else if !slices.ContainsFunc(schedules, func(b *pb.BackupSchedule) bool { return Covers(b, g) }) {
+		} else if !isScheduled {
 			unscheduled.add("%s: %s", name, strings.Replace(latest, "none", "no restore point", 1))
 		}
 	}
-	summary := catalog.BackupSummary.With(len(done.lines), len(verified.lines), len(failed.lines)+len(unverified.lines), len(late.lines))
+	summary := catalog.BackupSummary.With(len(done.lines), len(verified.lines), len(failed.lines)+len(unverified.lines), unprotected)
 	return &pb.BackupReport{
 		AfterMs: s.BackupReporting.GetLastMs(), Troubled: len(late.lines)+len(failed.lines)+len(unverified.lines) > 0,
 		Summary: summary.String(), CodedSummary: messagepb.Of(summary),

@@ -90,6 +90,7 @@ type Controller struct {
 	balances balanceMemory
 	updating updateSeen
 	shutdown shutdownMemory
+	checks   map[uint64]seenChecks // by node
 }
 
 // upSince records when this leader first saw a node up at an epoch.
@@ -152,6 +153,7 @@ func (c *Controller) Step(in Input) Decisions {
 		d.Commands = append(d.Commands, c.update(in)...)
 	}
 	d.Commands = append(d.Commands, c.checkReserve(in)...)
+	d.Commands = append(d.Commands, c.ageChecks(in)...)
 	d.Commands = append(d.Commands, diskFaults(in)...)
 	d.Commands = append(d.Commands, backupSlots(in)...)
 	d.Commands = append(d.Commands, dueReport(in)...)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/evidence"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/resources"
@@ -21,9 +22,9 @@ var installHints = map[string]string{
 	resources.HardwareTPM: "cannot emulate a TPM: install the package swtpm there",
 }
 
-// needsDevices reports whether a group needs networks or hardware that a node may lack.
+// needsDevices reports whether a group needs networks, hardware or files that a node may lack.
 func needsDevices(g *pb.Group) bool {
-	return len(g.Cards.GetNetworks())+len(g.Cards.GetHardware()) > 0
+	return len(g.Cards.GetNetworks())+len(g.Cards.GetHardware()) > 0 || evidence.NeedsOfNode(g)
 }
 
 // DevicesLacking describes the networks and hardware that a VM needs and a node lacks, or returns an empty

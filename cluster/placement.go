@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/evidence"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
@@ -105,16 +107,21 @@ func (p placing) best(g *pb.Group, set []resources.Candidate) (i int, room bool)
 	return resources.Best(need, set)
 }
 
-// withDevices returns the candidates, marking as unfit those that lack a network or hardware that the group
-// needs.
+// withDevices returns the candidates, marking as unfit those that lack a network, hardware or a file that the
+// group needs.
 func (p placing) withDevices(g *pb.Group, set []resources.Candidate) []resources.Candidate {
 	out := slices.Clone(set)
-	for i := range out {
-		if out[i].Unfit == "" {
-			out[i].SetUnfit(CodedDevicesLacking(p.s, g, p.s.Nodes[out[i].ID]))
+	p.excludeWithoutDevices(g, out)
+	return out
+}
+
+func (p placing) excludeWithoutDevices(g *pb.Group, set []resources.Candidate) {
+	for i := range set {
+		if set[i].Unfit == "" {
+			n := p.s.Nodes[set[i].ID]
+			set[i].SetUnfit(cmp.Or(CodedDevicesLacking(p.s, g, n), evidence.Lacking(g, n)))
 		}
 	}
-	return out
 }
 
 // needsOwnerBecause returns why a group needs another owner, or an empty string.

@@ -57,6 +57,7 @@ var pure = map[string][]string{
 		"quorate/quorum", "quorate/resources", "quorate/migration", "quorate/csv", "quorate/disk", "quorate/cluster/clusterpb",
 		"quorate/internal/shell", "quorate/internal/quantity", "quorate/protection/schedule", "google.golang.org/protobuf/",
 		"quorate/internal/message/messagepb", "quorate/cluster/internal/notes", "quorate/cluster/internal/depend",
+		"quorate/cluster/internal/evidence",
 	},
 
 	"protection":          nil,
@@ -72,8 +73,10 @@ var pure = map[string][]string{
 	"internal/message":  {"quorate/internal/shell", "quorate/internal/sizetext"},
 	"internal/catalog":  nil,
 
-	"cluster/internal/depend": {"quorate/cluster/clusterpb", "quorate/resources"},
-	"cluster/internal/notes":  {"quorate/cluster/clusterpb", "quorate/internal/message/messagepb"},
+	"cluster/internal/depend":   {"quorate/cluster/clusterpb", "quorate/resources"},
+	"cluster/internal/evidence": {"quorate/cluster/clusterpb"},
+	"cluster/internal/promise":  {"quorate/cluster", "quorate/cluster/clusterpb", "quorate/cluster/internal/evidence"},
+	"cluster/internal/notes":    {"quorate/cluster/clusterpb", "quorate/internal/message/messagepb"},
 }
 
 // forAllPure are the packages that every pure package may import. mutant is a no-op except in the simulator.
@@ -181,7 +184,7 @@ var layers = []string{
 	"cluster/agent", "cluster/answer",
 	"cluster/internal/tagview",
 	"cluster/notifier", "cluster/member", "cluster/internal/signin", "cluster/internal/quota",
-	"cluster/internal/provisioner", "cluster/internal/vmimport",
+	"cluster/internal/provisioner", "cluster/internal/vmimport", "cluster/internal/checker",
 	"cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys",
 	"cluster/seed", "cluster/api", "cluster/node",
 }

@@ -8,6 +8,7 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/internal/evidence"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
@@ -22,10 +23,7 @@ const (
 // maxNamedVMs is how many VMs a problem names.
 const maxNamedVMs = 8
 
-// fullPercent is the usage at which a volume is reported as nearly full.
-const fullPercent = 90
-
-// Problems returns the cluster's problems with their impact and remedy, most severe first.
+// Problems returns the cluster's problems with their impact and remedy, most severe first and the acknowledged ones last.
 func Problems(s *apipb.StatusResponse) (out []*apipb.ProblemInfo) {
 	add := func(subject string, problem message.Text) { out = append(out, problemInfo(subject, problem)) }
 	quorumProblems(s, add)
@@ -61,8 +59,9 @@ func Problems(s *apipb.StatusResponse) (out []*apipb.ProblemInfo) {
 	if u := s.Update; u.GetState() == "stopped" {
 		add("", catalog.UpdateHasStopped.With(reason(u.CodedWhy.Text(u.Why))))
 	}
+	findingProblems(s.Findings, add)
 	slices.SortStableFunc(out, func(a, b *apipb.ProblemInfo) int { return cmp.Compare(a.Severity, b.Severity) }) // error, warning
-	return out
+	return markAcknowledged(out, s.Acknowledgements)
 }
 
 type problemAdder func(subject string, problem message.Text)
@@ -71,7 +70,7 @@ type problemAdder func(subject string, problem message.Text)
 func problemInfo(subject string, problem message.Text) *apipb.ProblemInfo {
 	m := problem.Message()
 	entry := catalog.Lookup(m.Code)
-	info := &apipb.ProblemInfo{Severity: entry.Level, Kind: entry.Kind, Subject: subject}
+	info := &apipb.ProblemInfo{Severity: entry.Level, Kind: entry.Kind, Subject: subject, Id: problemID(subject, m)}
 	info.Text, info.CodedText = messagepb.Split(problem)
 	// Only the sentence has reasons, whose codes may be of a later version.
 	m.Values = slices.DeleteFunc(m.Values, func(v message.Value) bool { return v.Message != nil })
@@ -187,7 +186,7 @@ func volumeProblems(v *apipb.VolumeInfo, add problemAdder) {
 	if len(redirected) > 0 {
 		add(v.Name, catalog.VolumeRedirected.With(message.ListOf(redirected, " and "), v.Name))
 	}
-	if v.Size > 0 && v.State == "online" && v.Used*100 >= v.Size*fullPercent {
+	if v.Size > 0 && v.State == "online" && v.Used*100 >= v.Size*evidence.FullPercent {
 		add(v.Name, catalog.VolumeNearlyFull.With(v.Name, v.Used*100/v.Size))
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/evidence"
+	"quorate/cluster/internal/promise"
 	"quorate/internal/catalog"
 	"quorate/internal/message/messagepb"
 )
@@ -67,6 +69,14 @@ func Replica(s *pb.State, r *pb.Replica, now time.Time) *apipb.ReplicaInfo {
 		out.State = "late"
 	case r.Point == nil:
 		out.State = "first-copy"
+	case promise.GoesUnchecked(s, r):
+		if s.Groups[r.Machine].GetCheck().GetRecentSettings() {
+			out.State = "unconfirmed"
+			out.Detail, out.CodedDetail = messagepb.Split(catalog.PeerDoesNotCheck.With(r.Peer))
+		}
+	case evidence.OfReplica(r).GetFault() != "":
+		out.State = "unusable"
+		out.Detail, out.CodedDetail = r.Check.Fault, r.Check.CodedFault
 	}
 	return out
 }

@@ -29,6 +29,39 @@ func SortedBy[T any](m map[string]T, key func(T) string) []T {
 	})
 }
 
+// AddObjects adds the nodes, volumes, groups and all other objects of a cluster to its status. voters are those of raft.
+func AddObjects(res *apipb.StatusResponse, s *pb.State, voters []uint64, now time.Time) {
+	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
+		res.Nodes = append(res.Nodes, Node(s, s.Nodes[id], slices.Contains(voters, id)))
+	}
+	AddCapacity(s, res.Nodes)
+	for _, n := range cluster.Networks(s) {
+		res.Networks = append(res.Networks, Network(s, n))
+	}
+	res.VirtualNetworks, res.Disarmed = VirtualNetworks(s), Disarm(s)
+	res.Shutdown = Shutdown(s)
+	if u := s.Cluster.GetUpdate(); u.GetState() == pb.UpdateState_UPDATE_STATE_STOPPED ||
+		u != nil && u.State == pb.UpdateState_UPDATE_STATE_GOES_ON {
+		res.Update = Update(s)
+	}
+	res.SanPaths = SanPaths(s)
+	res.Backups = Unprotected(s, now)
+	res.Replicas, res.Peers = Replicas(s, now), Peers(s)
+	res.Shortages = Shortages(s, s.Cluster.GetShortages())
+	for _, d := range SortedBy(s.Disks, func(d *pb.Disk) string { return d.Name }) {
+		res.Disks = append(res.Disks, Disk(s, d))
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
+		res.Volumes = append(res.Volumes, Volume(s, s.Volumes[name]))
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
+		res.Groups = append(res.Groups, Group(s, s.Groups[name]))
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Affinities)) {
+		res.Rules = append(res.Rules, Rule(s, s.Affinities[name]))
+	}
+}
+
 // VoterName names a voter for operators.
 func VoterName(s *pb.State, id uint64) string {
 	if id >= cluster.FirstWitness {

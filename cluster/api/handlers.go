@@ -35,6 +35,7 @@ func (h *API) Services() http.Handler {
 	mux.Handle(apipbconnect.NewNodeServiceHandler(h, opts))
 	mux.Handle(apipbconnect.NewClusterServiceHandler(h, opts))
 	mux.Handle(apipbconnect.NewInventoryServiceHandler(inventoryService{h}, opts))
+	mux.Handle(apipbconnect.NewHealthServiceHandler(healthService{h}, opts))
 	mux.Handle(apipbconnect.NewQuotaServiceHandler(quotaService{h}, opts))
 	mux.Handle(apipbconnect.NewRemovalServiceHandler(removalService{h}, opts))
 	mux.Handle(apipbconnect.NewUploadServiceHandler(uploadService{h}, opts))

@@ -39,6 +39,7 @@ type Client struct {
 	Node      apipbconnect.NodeServiceClient
 	Enrolment apipbconnect.EnrolmentServiceClient
 	Accounts  apipbconnect.AccountServiceClient
+	Health    apipbconnect.HealthServiceClient
 	Quotas    apipbconnect.QuotaServiceClient
 	Removals  apipbconnect.RemovalServiceClient
 	Uploads   apipbconnect.UploadServiceClient
@@ -95,6 +96,7 @@ func newClient(rt http.RoundTripper, url string, transports ...*http.Transport) 
 		Node:      apipbconnect.NewNodeServiceClient(h, url),
 		Enrolment: apipbconnect.NewEnrolmentServiceClient(h, url),
 		Accounts:  apipbconnect.NewAccountServiceClient(h, url),
+		Health:    apipbconnect.NewHealthServiceClient(h, url),
 		Quotas:    apipbconnect.NewQuotaServiceClient(h, url),
 		Removals:  apipbconnect.NewRemovalServiceClient(h, url),
 		Uploads:   apipbconnect.NewUploadServiceClient(h, url),

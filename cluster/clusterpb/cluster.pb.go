@@ -1543,6 +1543,7 @@ type State struct {
 	SignInPolicy      *SignInPolicy              `protobuf:"bytes,2100,opt,name=sign_in_policy,json=signInPolicy,proto3" json:"sign_in_policy,omitempty"`                                                                                  // unset: the defaults
 	Sessions          map[string]*UserSessions   `protobuf:"bytes,2101,rep,name=sessions,proto3" json:"sessions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                      // by user
 	ConsoleKey        *ConsoleKey                `protobuf:"bytes,2102,opt,name=console_key,json=consoleKey,proto3" json:"console_key,omitempty"`
+	Acknowledgements  []*Acknowledgement         `protobuf:"bytes,2240,rep,name=acknowledgements,proto3" json:"acknowledgements,omitempty"`           // oldest first
 	NextControl       uint64                     `protobuf:"varint,1700,opt,name=next_control,json=nextControl,proto3" json:"next_control,omitempty"` // the last ID given to a control or a shutdown
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -1861,6 +1862,13 @@ func (x *State) GetSessions() map[string]*UserSessions {
 func (x *State) GetConsoleKey() *ConsoleKey {
 	if x != nil {
 		return x.ConsoleKey
+	}
+	return nil
+}
+
+func (x *State) GetAcknowledgements() []*Acknowledgement {
+	if x != nil {
+		return x.Acknowledgements
 	}
 	return nil
 }
@@ -3621,21 +3629,22 @@ func (x *BackupPoint) GetNote() string {
 
 // Peer is a cluster at another site, with which this one replicates VMs.
 type Peer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`                       // the ID of the pairing, the same in both clusters
-	OwnKey        string                 `protobuf:"bytes,3,opt,name=own_key,json=ownKey,proto3" json:"own_key,omitempty"` // this cluster's private key for the pairing: an Ed25519 seed, in hexadecimal
-	Key           []byte                 `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`                     // the peer's public key
-	Addresses     []string               `protobuf:"bytes,5,rep,name=addresses,proto3" json:"addresses,omitempty"`         // host:port
-	Volume        string                 `protobuf:"bytes,6,opt,name=volume,proto3" json:"volume,omitempty"`               // the volume that stores the peer's replicas
-	Bandwidth     uint64                 `protobuf:"varint,7,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`        // limit for all transfers from one node to the peer, in bytes per second; 0: no limit
-	Unconfirmed   uint64                 `protobuf:"varint,8,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`    // the outage of this cluster since which the peer has not responded; 0: none
-	Silent        string                 `protobuf:"bytes,9,opt,name=silent,proto3" json:"silent,omitempty"`               // why the peer is unreachable; empty if it is reachable
-	CodedSilent   *messagepb.Message     `protobuf:"bytes,3009,opt,name=coded_silent,json=codedSilent,proto3" json:"coded_silent,omitempty"`
-	SilentMs      int64                  `protobuf:"varint,10,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`
-	MachineTypes  []string               `protobuf:"bytes,11,rep,name=machine_types,json=machineTypes,proto3" json:"machine_types,omitempty"` // the q35 types that all its nodes have and none has deprecated; empty: unknown
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Id             string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`                       // the ID of the pairing, the same in both clusters
+	OwnKey         string                 `protobuf:"bytes,3,opt,name=own_key,json=ownKey,proto3" json:"own_key,omitempty"` // this cluster's private key for the pairing: an Ed25519 seed, in hexadecimal
+	Key            []byte                 `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`                     // the peer's public key
+	Addresses      []string               `protobuf:"bytes,5,rep,name=addresses,proto3" json:"addresses,omitempty"`         // host:port
+	Volume         string                 `protobuf:"bytes,6,opt,name=volume,proto3" json:"volume,omitempty"`               // the volume that stores the peer's replicas
+	Bandwidth      uint64                 `protobuf:"varint,7,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`        // limit for all transfers from one node to the peer, in bytes per second; 0: no limit
+	Unconfirmed    uint64                 `protobuf:"varint,8,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`    // the outage of this cluster since which the peer has not responded; 0: none
+	Silent         string                 `protobuf:"bytes,9,opt,name=silent,proto3" json:"silent,omitempty"`               // why the peer is unreachable; empty if it is reachable
+	CodedSilent    *messagepb.Message     `protobuf:"bytes,3009,opt,name=coded_silent,json=codedSilent,proto3" json:"coded_silent,omitempty"`
+	SilentMs       int64                  `protobuf:"varint,10,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`
+	MachineTypes   []string               `protobuf:"bytes,11,rep,name=machine_types,json=machineTypes,proto3" json:"machine_types,omitempty"`                // the q35 types that all its nodes have and none has deprecated; empty: unknown
+	ChecksReplicas *bool                  `protobuf:"varint,2240,opt,name=checks_replicas,json=checksReplicas,proto3,oneof" json:"checks_replicas,omitempty"` // it checks that it could start its replicas; unset: it was not asked yet
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Peer) Reset() {
@@ -3750,6 +3759,13 @@ func (x *Peer) GetMachineTypes() []string {
 		return x.MachineTypes
 	}
 	return nil
+}
+
+func (x *Peer) GetChecksReplicas() bool {
+	if x != nil && x.ChecksReplicas != nil {
+		return *x.ChecksReplicas
+	}
+	return false
 }
 
 // Invitation lets one cluster become a peer.
@@ -3897,10 +3913,11 @@ type Replica struct {
 	Conflict bool   `protobuf:"varint,16,opt,name=conflict,proto3" json:"conflict,omitempty"`        // the peer is primary at the same generation
 	Decided  uint64 `protobuf:"varint,17,opt,name=decided,proto3" json:"decided,omitempty"`          // the outage after which an operator confirmed this cluster as primary
 	// The following fields are set on the standby.
-	LocalNewest   bool   `protobuf:"varint,18,opt,name=local_newest,json=localNewest,proto3" json:"local_newest,omitempty"`         // the VM's directory here is newer than all restore points
-	Abandoned     bool   `protobuf:"varint,19,opt,name=abandoned,proto3" json:"abandoned,omitempty"`                                // the peer no longer replicates the VM
-	PeerScheduled bool   `protobuf:"varint,1420,opt,name=peer_scheduled,json=peerScheduled,proto3" json:"peer_scheduled,omitempty"` // a backup schedule of the peer covers the VM
-	RemovedUuid   string `protobuf:"bytes,1480,opt,name=removed_uuid,json=removedUuid,proto3" json:"removed_uuid,omitempty"`        // the UUID of the stale copy that was removed from this standby; empty: unknown
+	LocalNewest   bool          `protobuf:"varint,18,opt,name=local_newest,json=localNewest,proto3" json:"local_newest,omitempty"`         // the VM's directory here is newer than all restore points
+	Abandoned     bool          `protobuf:"varint,19,opt,name=abandoned,proto3" json:"abandoned,omitempty"`                                // the peer no longer replicates the VM
+	PeerScheduled bool          `protobuf:"varint,1420,opt,name=peer_scheduled,json=peerScheduled,proto3" json:"peer_scheduled,omitempty"` // a backup schedule of the peer covers the VM
+	RemovedUuid   string        `protobuf:"bytes,1480,opt,name=removed_uuid,json=removedUuid,proto3" json:"removed_uuid,omitempty"`        // the UUID of the stale copy that was removed from this standby; empty: unknown
+	Check         *ReplicaCheck `protobuf:"bytes,2240,opt,name=check,proto3" json:"check,omitempty"`                                       // by the standby; valid only in its generation
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4087,6 +4104,13 @@ func (x *Replica) GetRemovedUuid() string {
 		return x.RemovedUuid
 	}
 	return ""
+}
+
+func (x *Replica) GetCheck() *ReplicaCheck {
+	if x != nil {
+		return x.Check
+	}
+	return nil
 }
 
 // ReplicaStanding is the status of a Replica that a cluster reports to its peer.
@@ -7193,6 +7217,810 @@ func (x *Shortage) GetMemoryMib() uint64 {
 	return 0
 }
 
+// NodeChecks is what a node has last found out about itself, and the leader's judgement of that report.
+type NodeChecks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Found         *NodeFindings          `protobuf:"bytes,1,opt,name=found,proto3" json:"found,omitempty"`
+	Serial        uint64                 `protobuf:"varint,2,opt,name=serial,proto3" json:"serial,omitempty"` // raised by each report
+	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`   // the node's epoch at the report
+	AtMs          int64                  `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	HadTimeSource bool                   `protobuf:"varint,5,opt,name=had_time_source,json=hadTimeSource,proto3" json:"had_time_source,omitempty"` // in this report or an earlier one
+	Expired       bool                   `protobuf:"varint,6,opt,name=expired,proto3" json:"expired,omitempty"`                                    // as in ChecksAge
+	ClockAheadMs  int64                  `protobuf:"varint,7,opt,name=clock_ahead_ms,json=clockAheadMs,proto3" json:"clock_ahead_ms,omitempty"`    // as in ChecksAge
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeChecks) Reset() {
+	*x = NodeChecks{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeChecks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeChecks) ProtoMessage() {}
+
+func (x *NodeChecks) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeChecks.ProtoReflect.Descriptor instead.
+func (*NodeChecks) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *NodeChecks) GetFound() *NodeFindings {
+	if x != nil {
+		return x.Found
+	}
+	return nil
+}
+
+func (x *NodeChecks) GetSerial() uint64 {
+	if x != nil {
+		return x.Serial
+	}
+	return 0
+}
+
+func (x *NodeChecks) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *NodeChecks) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *NodeChecks) GetHadTimeSource() bool {
+	if x != nil {
+		return x.HadTimeSource
+	}
+	return false
+}
+
+func (x *NodeChecks) GetExpired() bool {
+	if x != nil {
+		return x.Expired
+	}
+	return false
+}
+
+func (x *NodeChecks) GetClockAheadMs() int64 {
+	if x != nil {
+		return x.ClockAheadMs
+	}
+	return 0
+}
+
+type NodeFindings struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Files             map[string]bool        `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                          // whether the node has each file outside the volumes that a VM needs
+	CpuModels         map[string]bool        `protobuf:"bytes,2,rep,name=cpu_models,json=cpuModels,proto3" json:"cpu_models,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // whether its QEMU knows each CPU model that a VM names
+	Targets           []*TargetCheck         `protobuf:"bytes,3,rep,name=targets,proto3" json:"targets,omitempty"`                                                                                                 // sorted by name
+	TimeFault         string                 `protobuf:"bytes,4,opt,name=time_fault,json=timeFault,proto3" json:"time_fault,omitempty"`                                                                            // why its clock follows no time source
+	Certificates      []*CertificateCheck    `protobuf:"bytes,5,rep,name=certificates,proto3" json:"certificates,omitempty"`
+	SystemDiskPercent uint32                 `protobuf:"varint,6,opt,name=system_disk_percent,json=systemDiskPercent,proto3" json:"system_disk_percent,omitempty"` // how full the file system of its log is; 0: not nearly full
+	RecordFault       string                 `protobuf:"bytes,7,opt,name=record_fault,json=recordFault,proto3" json:"record_fault,omitempty"`                      // why it cannot write its record of changes
+	SyslogFault       string                 `protobuf:"bytes,8,opt,name=syslog_fault,json=syslogFault,proto3" json:"syslog_fault,omitempty"`                      // why the syslog server does not take its entries
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *NodeFindings) Reset() {
+	*x = NodeFindings{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeFindings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeFindings) ProtoMessage() {}
+
+func (x *NodeFindings) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeFindings.ProtoReflect.Descriptor instead.
+func (*NodeFindings) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *NodeFindings) GetFiles() map[string]bool {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *NodeFindings) GetCpuModels() map[string]bool {
+	if x != nil {
+		return x.CpuModels
+	}
+	return nil
+}
+
+func (x *NodeFindings) GetTargets() []*TargetCheck {
+	if x != nil {
+		return x.Targets
+	}
+	return nil
+}
+
+func (x *NodeFindings) GetTimeFault() string {
+	if x != nil {
+		return x.TimeFault
+	}
+	return ""
+}
+
+func (x *NodeFindings) GetCertificates() []*CertificateCheck {
+	if x != nil {
+		return x.Certificates
+	}
+	return nil
+}
+
+func (x *NodeFindings) GetSystemDiskPercent() uint32 {
+	if x != nil {
+		return x.SystemDiskPercent
+	}
+	return 0
+}
+
+func (x *NodeFindings) GetRecordFault() string {
+	if x != nil {
+		return x.RecordFault
+	}
+	return ""
+}
+
+func (x *NodeFindings) GetSyslogFault() string {
+	if x != nil {
+		return x.SyslogFault
+	}
+	return ""
+}
+
+// TargetCheck is a backup target as one node sees it.
+type TargetCheck struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Fault         string                 `protobuf:"bytes,2,opt,name=fault,proto3" json:"fault,omitempty"`
+	CodedFault    *messagepb.Message     `protobuf:"bytes,3002,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
+	Percent       uint32                 `protobuf:"varint,3,opt,name=percent,proto3" json:"percent,omitempty"`                                                                                                  // how full it is; 0: not nearly full
+	LostPoints    map[string]string      `protobuf:"bytes,4,rep,name=lost_points,json=lostPoints,proto3" json:"lost_points,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by VM of the node: its latest restore point, if the target lacks that
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TargetCheck) Reset() {
+	*x = TargetCheck{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[64]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TargetCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TargetCheck) ProtoMessage() {}
+
+func (x *TargetCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[64]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TargetCheck.ProtoReflect.Descriptor instead.
+func (*TargetCheck) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{64}
+}
+
+func (x *TargetCheck) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *TargetCheck) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
+func (x *TargetCheck) GetCodedFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedFault
+	}
+	return nil
+}
+
+func (x *TargetCheck) GetPercent() uint32 {
+	if x != nil {
+		return x.Percent
+	}
+	return 0
+}
+
+func (x *TargetCheck) GetLostPoints() map[string]string {
+	if x != nil {
+		return x.LostPoints
+	}
+	return nil
+}
+
+// CertificateCheck is a certificate file that a node's configuration names.
+type CertificateCheck struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	UntilMs       int64                  `protobuf:"varint,2,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	Fault         string                 `protobuf:"bytes,3,opt,name=fault,proto3" json:"fault,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CertificateCheck) Reset() {
+	*x = CertificateCheck{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[65]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CertificateCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CertificateCheck) ProtoMessage() {}
+
+func (x *CertificateCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[65]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CertificateCheck.ProtoReflect.Descriptor instead.
+func (*CertificateCheck) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{65}
+}
+
+func (x *CertificateCheck) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *CertificateCheck) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
+func (x *CertificateCheck) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
+// MachineCheck is what a VM's owner has found in its settings and on its volumes.
+type MachineCheck struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Fault          string                 `protobuf:"bytes,1,opt,name=fault,proto3" json:"fault,omitempty"` // why no node could start the VM
+	CodedFault     *messagepb.Message     `protobuf:"bytes,3001,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
+	Files          []string               `protobuf:"bytes,2,rep,name=files,proto3" json:"files,omitempty"`                                          // the files outside the volumes without which it does not start, sorted
+	Medium         string                 `protobuf:"bytes,3,opt,name=medium,proto3" json:"medium,omitempty"`                                        // its ISO image, if that is outside the volumes and it starts without it
+	CpuModel       string                 `protobuf:"bytes,4,opt,name=cpu_model,json=cpuModel,proto3" json:"cpu_model,omitempty"`                    // empty: the cluster's, or the host's
+	RecentSettings bool                   `protobuf:"varint,5,opt,name=recent_settings,json=recentSettings,proto3" json:"recent_settings,omitempty"` // the first release with replicas cannot read its settings
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *MachineCheck) Reset() {
+	*x = MachineCheck{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MachineCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MachineCheck) ProtoMessage() {}
+
+func (x *MachineCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MachineCheck.ProtoReflect.Descriptor instead.
+func (*MachineCheck) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *MachineCheck) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
+func (x *MachineCheck) GetCodedFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedFault
+	}
+	return nil
+}
+
+func (x *MachineCheck) GetFiles() []string {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *MachineCheck) GetMedium() string {
+	if x != nil {
+		return x.Medium
+	}
+	return ""
+}
+
+func (x *MachineCheck) GetCpuModel() string {
+	if x != nil {
+		return x.CpuModel
+	}
+	return ""
+}
+
+func (x *MachineCheck) GetRecentSettings() bool {
+	if x != nil {
+		return x.RecentSettings
+	}
+	return false
+}
+
+// ReplicaCheck says whether a standby could start the newest restore point of a VM.
+type ReplicaCheck struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Generation    uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
+	Fault         string                 `protobuf:"bytes,2,opt,name=fault,proto3" json:"fault,omitempty"`
+	CodedFault    *messagepb.Message     `protobuf:"bytes,3002,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaCheck) Reset() {
+	*x = ReplicaCheck{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaCheck) ProtoMessage() {}
+
+func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaCheck.ProtoReflect.Descriptor instead.
+func (*ReplicaCheck) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *ReplicaCheck) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *ReplicaCheck) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
+func (x *ReplicaCheck) GetCodedFault() *messagepb.Message {
+	if x != nil {
+		return x.CodedFault
+	}
+	return nil
+}
+
+type ChecksReport struct {
+	state         protoimpl.MessageState   `protogen:"open.v1"`
+	Node          uint64                   `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	Epoch         uint64                   `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Found         *NodeFindings            `protobuf:"bytes,3,opt,name=found,proto3" json:"found,omitempty"`
+	Machines      map[string]*MachineCheck `protobuf:"bytes,4,rep,name=machines,proto3" json:"machines,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // those that have changed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChecksReport) Reset() {
+	*x = ChecksReport{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChecksReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChecksReport) ProtoMessage() {}
+
+func (x *ChecksReport) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChecksReport.ProtoReflect.Descriptor instead.
+func (*ChecksReport) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *ChecksReport) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *ChecksReport) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ChecksReport) GetFound() *NodeFindings {
+	if x != nil {
+		return x.Found
+	}
+	return nil
+}
+
+func (x *ChecksReport) GetMachines() map[string]*MachineCheck {
+	if x != nil {
+		return x.Machines
+	}
+	return nil
+}
+
+// ChecksAge is the leader's judgement of a node's report.
+type ChecksAge struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	Serial        uint64                 `protobuf:"varint,2,opt,name=serial,proto3" json:"serial,omitempty"`
+	Expired       bool                   `protobuf:"varint,3,opt,name=expired,proto3" json:"expired,omitempty"`                                 // the node has not renewed the report in time
+	ClockAheadMs  int64                  `protobuf:"varint,4,opt,name=clock_ahead_ms,json=clockAheadMs,proto3" json:"clock_ahead_ms,omitempty"` // of the leader's clock; negative: behind; 0: they agree
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChecksAge) Reset() {
+	*x = ChecksAge{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChecksAge) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChecksAge) ProtoMessage() {}
+
+func (x *ChecksAge) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChecksAge.ProtoReflect.Descriptor instead.
+func (*ChecksAge) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *ChecksAge) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *ChecksAge) GetSerial() uint64 {
+	if x != nil {
+		return x.Serial
+	}
+	return 0
+}
+
+func (x *ChecksAge) GetExpired() bool {
+	if x != nil {
+		return x.Expired
+	}
+	return false
+}
+
+func (x *ChecksAge) GetClockAheadMs() int64 {
+	if x != nil {
+		return x.ClockAheadMs
+	}
+	return 0
+}
+
+// ReplicaChecks has the results of this cluster for the VMs that it receives, or those of the peer for the VMs that it sends.
+type ReplicaChecks struct {
+	state         protoimpl.MessageState   `protogen:"open.v1"`
+	Peer          string                   `protobuf:"bytes,1,opt,name=peer,proto3" json:"peer,omitempty"`
+	Machines      map[string]*ReplicaCheck `protobuf:"bytes,2,rep,name=machines,proto3" json:"machines,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // those that have changed
+	PeerChecks    *bool                    `protobuf:"varint,3,opt,name=peer_checks,json=peerChecks,proto3,oneof" json:"peer_checks,omitempty"`                                              // set if the results are the peer's: as in Peer.checks_replicas
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaChecks) Reset() {
+	*x = ReplicaChecks{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaChecks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaChecks) ProtoMessage() {}
+
+func (x *ReplicaChecks) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaChecks.ProtoReflect.Descriptor instead.
+func (*ReplicaChecks) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *ReplicaChecks) GetPeer() string {
+	if x != nil {
+		return x.Peer
+	}
+	return ""
+}
+
+func (x *ReplicaChecks) GetMachines() map[string]*ReplicaCheck {
+	if x != nil {
+		return x.Machines
+	}
+	return nil
+}
+
+func (x *ReplicaChecks) GetPeerChecks() bool {
+	if x != nil && x.PeerChecks != nil {
+		return *x.PeerChecks
+	}
+	return false
+}
+
+// Acknowledgement marks a problem as known.
+type Acknowledgement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Problem       string                 `protobuf:"bytes,1,opt,name=problem,proto3" json:"problem,omitempty"` // its ID
+	Why           string                 `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	ForMs         int64                  `protobuf:"varint,3,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"`
+	AtMs          int64                  `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"` // set by Apply
+	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`                  // set by Apply
+	Code          string                 `protobuf:"bytes,6,opt,name=code,proto3" json:"code,omitempty"`              // the problem's code
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Acknowledgement) Reset() {
+	*x = Acknowledgement{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Acknowledgement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Acknowledgement) ProtoMessage() {}
+
+func (x *Acknowledgement) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Acknowledgement.ProtoReflect.Descriptor instead.
+func (*Acknowledgement) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *Acknowledgement) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *Acknowledgement) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *Acknowledgement) GetForMs() int64 {
+	if x != nil {
+		return x.ForMs
+	}
+	return 0
+}
+
+func (x *Acknowledgement) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *Acknowledgement) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *Acknowledgement) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+type AcknowledgementRemove struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Problem       string                 `protobuf:"bytes,1,opt,name=problem,proto3" json:"problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcknowledgementRemove) Reset() {
+	*x = AcknowledgementRemove{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[72]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcknowledgementRemove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcknowledgementRemove) ProtoMessage() {}
+
+func (x *AcknowledgementRemove) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[72]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcknowledgementRemove.ProtoReflect.Descriptor instead.
+func (*AcknowledgementRemove) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{72}
+}
+
+func (x *AcknowledgementRemove) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 // Disarmed is set while the cluster's automatic actions are suspended.
 type Disarmed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7206,7 +8034,7 @@ type Disarmed struct {
 
 func (x *Disarmed) Reset() {
 	*x = Disarmed{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[62]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7218,7 +8046,7 @@ func (x *Disarmed) String() string {
 func (*Disarmed) ProtoMessage() {}
 
 func (x *Disarmed) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[62]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7231,7 +8059,7 @@ func (x *Disarmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disarmed.ProtoReflect.Descriptor instead.
 func (*Disarmed) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{62}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Disarmed) GetId() uint64 {
@@ -7275,7 +8103,7 @@ type MigrationSettings struct {
 
 func (x *MigrationSettings) Reset() {
 	*x = MigrationSettings{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[63]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7287,7 +8115,7 @@ func (x *MigrationSettings) String() string {
 func (*MigrationSettings) ProtoMessage() {}
 
 func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[63]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7300,7 +8128,7 @@ func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSettings.ProtoReflect.Descriptor instead.
 func (*MigrationSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{63}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *MigrationSettings) GetOut() uint32 {
@@ -7347,7 +8175,7 @@ type MigrationOptions struct {
 
 func (x *MigrationOptions) Reset() {
 	*x = MigrationOptions{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[64]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7359,7 +8187,7 @@ func (x *MigrationOptions) String() string {
 func (*MigrationOptions) ProtoMessage() {}
 
 func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[64]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7372,7 +8200,7 @@ func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOptions.ProtoReflect.Descriptor instead.
 func (*MigrationOptions) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{64}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *MigrationOptions) GetStreams() uint32 {
@@ -7432,7 +8260,7 @@ type Network struct {
 
 func (x *Network) Reset() {
 	*x = Network{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[65]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7444,7 +8272,7 @@ func (x *Network) String() string {
 func (*Network) ProtoMessage() {}
 
 func (x *Network) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[65]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7457,7 +8285,7 @@ func (x *Network) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Network.ProtoReflect.Descriptor instead.
 func (*Network) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{65}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Network) GetSubnet() string {
@@ -7516,7 +8344,7 @@ type VirtualNetwork struct {
 
 func (x *VirtualNetwork) Reset() {
 	*x = VirtualNetwork{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[66]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7528,7 +8356,7 @@ func (x *VirtualNetwork) String() string {
 func (*VirtualNetwork) ProtoMessage() {}
 
 func (x *VirtualNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[66]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7541,7 +8369,7 @@ func (x *VirtualNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetwork.ProtoReflect.Descriptor instead.
 func (*VirtualNetwork) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{66}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *VirtualNetwork) GetName() string {
@@ -7604,13 +8432,14 @@ type Node struct {
 	Classes       []string               `protobuf:"bytes,240,rep,name=classes,proto3" json:"classes,omitempty"`                                   // the node's labels for load-balancing rules, sorted
 	Power         *PowerSwitch           `protobuf:"bytes,300,opt,name=power,proto3" json:"power,omitempty"`                                       // the node's fence agent; unset: none
 	DiskFault     string                 `protobuf:"bytes,1300,opt,name=disk_fault,json=diskFault,proto3" json:"disk_fault,omitempty"`             // why the node cannot write to its system disk, as its noded last reported
+	Checks        *NodeChecks            `protobuf:"bytes,2240,opt,name=checks,proto3" json:"checks,omitempty"`                                    // unset: the node has never reported any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[67]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7622,7 +8451,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[67]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7635,7 +8464,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{67}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Node) GetId() uint64 {
@@ -7799,6 +8628,13 @@ func (x *Node) GetDiskFault() string {
 	return ""
 }
 
+func (x *Node) GetChecks() *NodeChecks {
+	if x != nil {
+		return x.Checks
+	}
+	return nil
+}
+
 // PowerSwitch configures how a node is switched off and on: by a fence agent, a program that controls the
 // node's BMC, PDU or similar device.
 type PowerSwitch struct {
@@ -7814,7 +8650,7 @@ type PowerSwitch struct {
 
 func (x *PowerSwitch) Reset() {
 	*x = PowerSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[68]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7826,7 +8662,7 @@ func (x *PowerSwitch) String() string {
 func (*PowerSwitch) ProtoMessage() {}
 
 func (x *PowerSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[68]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7839,7 +8675,7 @@ func (x *PowerSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerSwitch.ProtoReflect.Descriptor instead.
 func (*PowerSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{68}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PowerSwitch) GetAgent() string {
@@ -7901,7 +8737,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[69]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7913,7 +8749,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[69]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7926,7 +8762,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{69}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Drain) GetSinceMs() int64 {
@@ -8040,7 +8876,7 @@ type Setback struct {
 
 func (x *Setback) Reset() {
 	*x = Setback{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[70]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8052,7 +8888,7 @@ func (x *Setback) String() string {
 func (*Setback) ProtoMessage() {}
 
 func (x *Setback) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[70]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8065,7 +8901,7 @@ func (x *Setback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setback.ProtoReflect.Descriptor instead.
 func (*Setback) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{70}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Setback) GetTimes() uint32 {
@@ -8109,7 +8945,7 @@ type Returning struct {
 
 func (x *Returning) Reset() {
 	*x = Returning{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[71]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8121,7 +8957,7 @@ func (x *Returning) String() string {
 func (*Returning) ProtoMessage() {}
 
 func (x *Returning) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[71]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8134,7 +8970,7 @@ func (x *Returning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Returning.ProtoReflect.Descriptor instead.
 func (*Returning) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{71}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Returning) GetSinceMs() int64 {
@@ -8176,7 +9012,7 @@ type Unreached struct {
 
 func (x *Unreached) Reset() {
 	*x = Unreached{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[72]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8188,7 +9024,7 @@ func (x *Unreached) String() string {
 func (*Unreached) ProtoMessage() {}
 
 func (x *Unreached) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[72]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8201,7 +9037,7 @@ func (x *Unreached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unreached.ProtoReflect.Descriptor instead.
 func (*Unreached) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{72}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Unreached) GetNetwork() string {
@@ -8229,7 +9065,7 @@ type NodeAddress struct {
 
 func (x *NodeAddress) Reset() {
 	*x = NodeAddress{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[73]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8241,7 +9077,7 @@ func (x *NodeAddress) String() string {
 func (*NodeAddress) ProtoMessage() {}
 
 func (x *NodeAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[73]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8254,7 +9090,7 @@ func (x *NodeAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAddress.ProtoReflect.Descriptor instead.
 func (*NodeAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{73}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *NodeAddress) GetNetwork() string {
@@ -8313,7 +9149,7 @@ type NodeFacts struct {
 
 func (x *NodeFacts) Reset() {
 	*x = NodeFacts{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[74]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8325,7 +9161,7 @@ func (x *NodeFacts) String() string {
 func (*NodeFacts) ProtoMessage() {}
 
 func (x *NodeFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[74]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8338,7 +9174,7 @@ func (x *NodeFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFacts.ProtoReflect.Descriptor instead.
 func (*NodeFacts) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{74}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *NodeFacts) GetVersion() string {
@@ -8513,7 +9349,7 @@ type MachineTypes struct {
 
 func (x *MachineTypes) Reset() {
 	*x = MachineTypes{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[75]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8525,7 +9361,7 @@ func (x *MachineTypes) String() string {
 func (*MachineTypes) ProtoMessage() {}
 
 func (x *MachineTypes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[75]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8538,7 +9374,7 @@ func (x *MachineTypes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineTypes.ProtoReflect.Descriptor instead.
 func (*MachineTypes) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{75}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *MachineTypes) GetCurrent() []string {
@@ -8570,7 +9406,7 @@ type SanPath struct {
 
 func (x *SanPath) Reset() {
 	*x = SanPath{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[76]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8582,7 +9418,7 @@ func (x *SanPath) String() string {
 func (*SanPath) ProtoMessage() {}
 
 func (x *SanPath) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[76]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8595,7 +9431,7 @@ func (x *SanPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanPath.ProtoReflect.Descriptor instead.
 func (*SanPath) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{76}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SanPath) GetLun() string {
@@ -8650,7 +9486,7 @@ type Hardware struct {
 
 func (x *Hardware) Reset() {
 	*x = Hardware{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[77]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8662,7 +9498,7 @@ func (x *Hardware) String() string {
 func (*Hardware) ProtoMessage() {}
 
 func (x *Hardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[77]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8675,7 +9511,7 @@ func (x *Hardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hardware.ProtoReflect.Descriptor instead.
 func (*Hardware) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{77}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Hardware) GetEmulated() []string {
@@ -8700,7 +9536,7 @@ type NodeTrust struct {
 
 func (x *NodeTrust) Reset() {
 	*x = NodeTrust{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[78]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8712,7 +9548,7 @@ func (x *NodeTrust) String() string {
 func (*NodeTrust) ProtoMessage() {}
 
 func (x *NodeTrust) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[78]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8725,7 +9561,7 @@ func (x *NodeTrust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeTrust.ProtoReflect.Descriptor instead.
 func (*NodeTrust) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{78}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *NodeTrust) GetHas() uint64 {
@@ -8782,7 +9618,7 @@ type Watchdog struct {
 
 func (x *Watchdog) Reset() {
 	*x = Watchdog{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8794,7 +9630,7 @@ func (x *Watchdog) String() string {
 func (*Watchdog) ProtoMessage() {}
 
 func (x *Watchdog) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8807,7 +9643,7 @@ func (x *Watchdog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watchdog.ProtoReflect.Descriptor instead.
 func (*Watchdog) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{79}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Watchdog) GetDevice() string {
@@ -8842,7 +9678,7 @@ type Bridges struct {
 
 func (x *Bridges) Reset() {
 	*x = Bridges{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8854,7 +9690,7 @@ func (x *Bridges) String() string {
 func (*Bridges) ProtoMessage() {}
 
 func (x *Bridges) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8867,7 +9703,7 @@ func (x *Bridges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bridges.ProtoReflect.Descriptor instead.
 func (*Bridges) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{80}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Bridges) GetBridges() []*Bridge {
@@ -8895,7 +9731,7 @@ type Bridge struct {
 
 func (x *Bridge) Reset() {
 	*x = Bridge{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8907,7 +9743,7 @@ func (x *Bridge) String() string {
 func (*Bridge) ProtoMessage() {}
 
 func (x *Bridge) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8920,7 +9756,7 @@ func (x *Bridge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bridge.ProtoReflect.Descriptor instead.
 func (*Bridge) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{81}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Bridge) GetName() string {
@@ -8955,7 +9791,7 @@ type CpuModel struct {
 
 func (x *CpuModel) Reset() {
 	*x = CpuModel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8967,7 +9803,7 @@ func (x *CpuModel) String() string {
 func (*CpuModel) ProtoMessage() {}
 
 func (x *CpuModel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8980,7 +9816,7 @@ func (x *CpuModel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuModel.ProtoReflect.Descriptor instead.
 func (*CpuModel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{82}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *CpuModel) GetName() string {
@@ -9009,7 +9845,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9021,7 +9857,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9034,7 +9870,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{83}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Proof) GetKind() ProofKind {
@@ -9085,7 +9921,7 @@ type Fence struct {
 
 func (x *Fence) Reset() {
 	*x = Fence{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9097,7 +9933,7 @@ func (x *Fence) String() string {
 func (*Fence) ProtoMessage() {}
 
 func (x *Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9110,7 +9946,7 @@ func (x *Fence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fence.ProtoReflect.Descriptor instead.
 func (*Fence) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{84}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Fence) GetEpoch() uint64 {
@@ -9218,7 +10054,7 @@ type Quorum struct {
 
 func (x *Quorum) Reset() {
 	*x = Quorum{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9230,7 +10066,7 @@ func (x *Quorum) String() string {
 func (*Quorum) ProtoMessage() {}
 
 func (x *Quorum) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9243,7 +10079,7 @@ func (x *Quorum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quorum.ProtoReflect.Descriptor instead.
 func (*Quorum) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{85}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Quorum) GetMode() QuorumMode {
@@ -9340,7 +10176,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9352,7 +10188,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9365,7 +10201,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{86}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Disk) GetId() string {
@@ -9443,7 +10279,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9455,7 +10291,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9468,7 +10304,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{87}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Claim) GetId() uint64 {
@@ -9532,7 +10368,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9544,7 +10380,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9557,7 +10393,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{88}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Volume) GetName() string {
@@ -9761,7 +10597,7 @@ type UnmapStatus struct {
 
 func (x *UnmapStatus) Reset() {
 	*x = UnmapStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9773,7 +10609,7 @@ func (x *UnmapStatus) String() string {
 func (*UnmapStatus) ProtoMessage() {}
 
 func (x *UnmapStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9786,7 +10622,7 @@ func (x *UnmapStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnmapStatus.ProtoReflect.Descriptor instead.
 func (*UnmapStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{89}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *UnmapStatus) GetSweptPercent() uint32 {
@@ -9823,7 +10659,7 @@ type LeftKey struct {
 
 func (x *LeftKey) Reset() {
 	*x = LeftKey{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9835,7 +10671,7 @@ func (x *LeftKey) String() string {
 func (*LeftKey) ProtoMessage() {}
 
 func (x *LeftKey) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9848,7 +10684,7 @@ func (x *LeftKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftKey.ProtoReflect.Descriptor instead.
 func (*LeftKey) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{90}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *LeftKey) GetNode() uint64 {
@@ -9883,7 +10719,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9895,7 +10731,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9908,7 +10744,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{91}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *VolumeStatus) GetState() string {
@@ -9971,7 +10807,7 @@ type HeldUp struct {
 
 func (x *HeldUp) Reset() {
 	*x = HeldUp{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9983,7 +10819,7 @@ func (x *HeldUp) String() string {
 func (*HeldUp) ProtoMessage() {}
 
 func (x *HeldUp) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9996,7 +10832,7 @@ func (x *HeldUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldUp.ProtoReflect.Descriptor instead.
 func (*HeldUp) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{92}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *HeldUp) GetNode() uint64 {
@@ -10025,7 +10861,7 @@ type Pauses struct {
 
 func (x *Pauses) Reset() {
 	*x = Pauses{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10037,7 +10873,7 @@ func (x *Pauses) String() string {
 func (*Pauses) ProtoMessage() {}
 
 func (x *Pauses) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10050,7 +10886,7 @@ func (x *Pauses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pauses.ProtoReflect.Descriptor instead.
 func (*Pauses) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{93}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Pauses) GetCounts() []uint32 {
@@ -10117,13 +10953,14 @@ type Group struct {
 	Tags           []string               `protobuf:"bytes,1701,rep,name=tags,proto3" json:"tags,omitempty"` // a copy of the tags in the VM's settings
 	Guest          *GuestInfo             `protobuf:"bytes,1702,opt,name=guest,proto3" json:"guest,omitempty"`
 	HeldByShutdown bool                   `protobuf:"varint,1703,opt,name=held_by_shutdown,json=heldByShutdown,proto3" json:"held_by_shutdown,omitempty"` // the cluster's shutdown has saved or stopped the group, and starts it again
+	Check          *MachineCheck          `protobuf:"bytes,2240,opt,name=check,proto3" json:"check,omitempty"`                                            // unset: no owner has checked the VM yet
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10135,7 +10972,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10148,7 +10985,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Group) GetName() string {
@@ -10438,6 +11275,13 @@ func (x *Group) GetHeldByShutdown() bool {
 	return false
 }
 
+func (x *Group) GetCheck() *MachineCheck {
+	if x != nil {
+		return x.Check
+	}
+	return nil
+}
+
 // Watch configures a VM's health checks and the response to a failure. If any check is set, QEMU itself is
 // checked too.
 type Watch struct {
@@ -10456,7 +11300,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10468,7 +11312,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10481,7 +11325,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Watch) GetAgent() bool {
@@ -10555,7 +11399,7 @@ type GuestHealth struct {
 
 func (x *GuestHealth) Reset() {
 	*x = GuestHealth{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10567,7 +11411,7 @@ func (x *GuestHealth) String() string {
 func (*GuestHealth) ProtoMessage() {}
 
 func (x *GuestHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10580,7 +11424,7 @@ func (x *GuestHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuestHealth.ProtoReflect.Descriptor instead.
 func (*GuestHealth) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *GuestHealth) GetAgent() Health {
@@ -10637,7 +11481,7 @@ type WatchAnswer struct {
 
 func (x *WatchAnswer) Reset() {
 	*x = WatchAnswer{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10649,7 +11493,7 @@ func (x *WatchAnswer) String() string {
 func (*WatchAnswer) ProtoMessage() {}
 
 func (x *WatchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10662,7 +11506,7 @@ func (x *WatchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAnswer.ProtoReflect.Descriptor instead.
 func (*WatchAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *WatchAnswer) GetAtMs() int64 {
@@ -10700,7 +11544,7 @@ type Resource struct {
 
 func (x *Resource) Reset() {
 	*x = Resource{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10712,7 +11556,7 @@ func (x *Resource) String() string {
 func (*Resource) ProtoMessage() {}
 
 func (x *Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10725,7 +11569,7 @@ func (x *Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource.ProtoReflect.Descriptor instead.
 func (*Resource) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Resource) GetName() string {
@@ -10772,7 +11616,7 @@ type AnyOf struct {
 
 func (x *AnyOf) Reset() {
 	*x = AnyOf{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10784,7 +11628,7 @@ func (x *AnyOf) String() string {
 func (*AnyOf) ProtoMessage() {}
 
 func (x *AnyOf) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10797,7 +11641,7 @@ func (x *AnyOf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnyOf.ProtoReflect.Descriptor instead.
 func (*AnyOf) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *AnyOf) GetResources() []string {
@@ -10824,7 +11668,7 @@ type ResourcePolicy struct {
 
 func (x *ResourcePolicy) Reset() {
 	*x = ResourcePolicy{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10836,7 +11680,7 @@ func (x *ResourcePolicy) String() string {
 func (*ResourcePolicy) ProtoMessage() {}
 
 func (x *ResourcePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10849,7 +11693,7 @@ func (x *ResourcePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourcePolicy.ProtoReflect.Descriptor instead.
 func (*ResourcePolicy) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ResourcePolicy) GetLooksAliveMs() int64 {
@@ -10926,7 +11770,7 @@ type ResourceStatus struct {
 
 func (x *ResourceStatus) Reset() {
 	*x = ResourceStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10938,7 +11782,7 @@ func (x *ResourceStatus) String() string {
 func (*ResourceStatus) ProtoMessage() {}
 
 func (x *ResourceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10951,7 +11795,7 @@ func (x *ResourceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceStatus.ProtoReflect.Descriptor instead.
 func (*ResourceStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ResourceStatus) GetName() string {
@@ -11028,7 +11872,7 @@ type Failover struct {
 
 func (x *Failover) Reset() {
 	*x = Failover{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11040,7 +11884,7 @@ func (x *Failover) String() string {
 func (*Failover) ProtoMessage() {}
 
 func (x *Failover) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11053,7 +11897,7 @@ func (x *Failover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failover.ProtoReflect.Descriptor instead.
 func (*Failover) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Failover) GetAtMs() int64 {
@@ -11091,7 +11935,7 @@ type GroupPolicy struct {
 
 func (x *GroupPolicy) Reset() {
 	*x = GroupPolicy{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11103,7 +11947,7 @@ func (x *GroupPolicy) String() string {
 func (*GroupPolicy) ProtoMessage() {}
 
 func (x *GroupPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11116,7 +11960,7 @@ func (x *GroupPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPolicy.ProtoReflect.Descriptor instead.
 func (*GroupPolicy) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *GroupPolicy) GetPriority() Priority {
@@ -11217,7 +12061,7 @@ type Affinity struct {
 
 func (x *Affinity) Reset() {
 	*x = Affinity{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11229,7 +12073,7 @@ func (x *Affinity) String() string {
 func (*Affinity) ProtoMessage() {}
 
 func (x *Affinity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11242,7 +12086,7 @@ func (x *Affinity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Affinity.ProtoReflect.Descriptor instead.
 func (*Affinity) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Affinity) GetName() string {
@@ -11292,7 +12136,7 @@ type Saving struct {
 
 func (x *Saving) Reset() {
 	*x = Saving{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11304,7 +12148,7 @@ func (x *Saving) String() string {
 func (*Saving) ProtoMessage() {}
 
 func (x *Saving) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11317,7 +12161,7 @@ func (x *Saving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Saving.ProtoReflect.Descriptor instead.
 func (*Saving) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Saving) GetId() uint64 {
@@ -11354,7 +12198,7 @@ type Control struct {
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11366,7 +12210,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11379,7 +12223,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Control) GetId() uint64 {
@@ -11420,7 +12264,7 @@ type GroupControl struct {
 
 func (x *GroupControl) Reset() {
 	*x = GroupControl{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11432,7 +12276,7 @@ func (x *GroupControl) String() string {
 func (*GroupControl) ProtoMessage() {}
 
 func (x *GroupControl) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11445,7 +12289,7 @@ func (x *GroupControl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupControl.ProtoReflect.Descriptor instead.
 func (*GroupControl) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *GroupControl) GetName() string {
@@ -11474,7 +12318,7 @@ type GroupControlEnd struct {
 
 func (x *GroupControlEnd) Reset() {
 	*x = GroupControlEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11486,7 +12330,7 @@ func (x *GroupControlEnd) String() string {
 func (*GroupControlEnd) ProtoMessage() {}
 
 func (x *GroupControlEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11499,7 +12343,7 @@ func (x *GroupControlEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupControlEnd.ProtoReflect.Descriptor instead.
 func (*GroupControlEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *GroupControlEnd) GetName() string {
@@ -11541,7 +12385,7 @@ type GroupTags struct {
 
 func (x *GroupTags) Reset() {
 	*x = GroupTags{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11553,7 +12397,7 @@ func (x *GroupTags) String() string {
 func (*GroupTags) ProtoMessage() {}
 
 func (x *GroupTags) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11566,7 +12410,7 @@ func (x *GroupTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTags.ProtoReflect.Descriptor instead.
 func (*GroupTags) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *GroupTags) GetName() string {
@@ -11602,7 +12446,7 @@ type GuestInfo struct {
 
 func (x *GuestInfo) Reset() {
 	*x = GuestInfo{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11614,7 +12458,7 @@ func (x *GuestInfo) String() string {
 func (*GuestInfo) ProtoMessage() {}
 
 func (x *GuestInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11627,7 +12471,7 @@ func (x *GuestInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuestInfo.ProtoReflect.Descriptor instead.
 func (*GuestInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *GuestInfo) GetHostName() string {
@@ -11662,7 +12506,7 @@ type GroupGuest struct {
 
 func (x *GroupGuest) Reset() {
 	*x = GroupGuest{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11674,7 +12518,7 @@ func (x *GroupGuest) String() string {
 func (*GroupGuest) ProtoMessage() {}
 
 func (x *GroupGuest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11687,7 +12531,7 @@ func (x *GroupGuest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupGuest.ProtoReflect.Descriptor instead.
 func (*GroupGuest) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *GroupGuest) GetName() string {
@@ -11729,7 +12573,7 @@ type Shutdown struct {
 
 func (x *Shutdown) Reset() {
 	*x = Shutdown{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11741,7 +12585,7 @@ func (x *Shutdown) String() string {
 func (*Shutdown) ProtoMessage() {}
 
 func (x *Shutdown) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11754,7 +12598,7 @@ func (x *Shutdown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shutdown.ProtoReflect.Descriptor instead.
 func (*Shutdown) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Shutdown) GetId() uint64 {
@@ -11830,7 +12674,7 @@ type ShutdownBegin struct {
 
 func (x *ShutdownBegin) Reset() {
 	*x = ShutdownBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11842,7 +12686,7 @@ func (x *ShutdownBegin) String() string {
 func (*ShutdownBegin) ProtoMessage() {}
 
 func (x *ShutdownBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11855,7 +12699,7 @@ func (x *ShutdownBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownBegin.ProtoReflect.Descriptor instead.
 func (*ShutdownBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ShutdownBegin) GetStop() bool {
@@ -11884,7 +12728,7 @@ type ShutdownHold struct {
 
 func (x *ShutdownHold) Reset() {
 	*x = ShutdownHold{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11896,7 +12740,7 @@ func (x *ShutdownHold) String() string {
 func (*ShutdownHold) ProtoMessage() {}
 
 func (x *ShutdownHold) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11909,7 +12753,7 @@ func (x *ShutdownHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownHold.ProtoReflect.Descriptor instead.
 func (*ShutdownHold) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ShutdownHold) GetId() uint64 {
@@ -11950,7 +12794,7 @@ type ShutdownAdvance struct {
 
 func (x *ShutdownAdvance) Reset() {
 	*x = ShutdownAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11962,7 +12806,7 @@ func (x *ShutdownAdvance) String() string {
 func (*ShutdownAdvance) ProtoMessage() {}
 
 func (x *ShutdownAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11975,7 +12819,7 @@ func (x *ShutdownAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownAdvance.ProtoReflect.Descriptor instead.
 func (*ShutdownAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ShutdownAdvance) GetId() uint64 {
@@ -12002,7 +12846,7 @@ type ShutdownNodeBack struct {
 
 func (x *ShutdownNodeBack) Reset() {
 	*x = ShutdownNodeBack{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12014,7 +12858,7 @@ func (x *ShutdownNodeBack) String() string {
 func (*ShutdownNodeBack) ProtoMessage() {}
 
 func (x *ShutdownNodeBack) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12027,7 +12871,7 @@ func (x *ShutdownNodeBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownNodeBack.ProtoReflect.Descriptor instead.
 func (*ShutdownNodeBack) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ShutdownNodeBack) GetId() uint64 {
@@ -12052,7 +12896,7 @@ type ShutdownCancel struct {
 
 func (x *ShutdownCancel) Reset() {
 	*x = ShutdownCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12064,7 +12908,7 @@ func (x *ShutdownCancel) String() string {
 func (*ShutdownCancel) ProtoMessage() {}
 
 func (x *ShutdownCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12077,7 +12921,7 @@ func (x *ShutdownCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownCancel.ProtoReflect.Descriptor instead.
 func (*ShutdownCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 // SavedState is a VM's memory and devices in a file of its directory. It is used once.
@@ -12101,7 +12945,7 @@ type SavedState struct {
 
 func (x *SavedState) Reset() {
 	*x = SavedState{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12113,7 +12957,7 @@ func (x *SavedState) String() string {
 func (*SavedState) ProtoMessage() {}
 
 func (x *SavedState) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12126,7 +12970,7 @@ func (x *SavedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedState.ProtoReflect.Descriptor instead.
 func (*SavedState) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *SavedState) GetId() uint64 {
@@ -12245,7 +13089,7 @@ type Checkpoints struct {
 
 func (x *Checkpoints) Reset() {
 	*x = Checkpoints{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12257,7 +13101,7 @@ func (x *Checkpoints) String() string {
 func (*Checkpoints) ProtoMessage() {}
 
 func (x *Checkpoints) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12270,7 +13114,7 @@ func (x *Checkpoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoints.ProtoReflect.Descriptor instead.
 func (*Checkpoints) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Checkpoints) GetList() []*Checkpoint {
@@ -12439,7 +13283,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12451,7 +13295,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12464,7 +13308,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *Checkpoint) GetId() uint64 {
@@ -12555,7 +13399,7 @@ type CheckpointDisk struct {
 
 func (x *CheckpointDisk) Reset() {
 	*x = CheckpointDisk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12567,7 +13411,7 @@ func (x *CheckpointDisk) String() string {
 func (*CheckpointDisk) ProtoMessage() {}
 
 func (x *CheckpointDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12580,7 +13424,7 @@ func (x *CheckpointDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDisk.ProtoReflect.Descriptor instead.
 func (*CheckpointDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *CheckpointDisk) GetPath() string {
@@ -12623,7 +13467,7 @@ type CheckpointRequest struct {
 
 func (x *CheckpointRequest) Reset() {
 	*x = CheckpointRequest{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12635,7 +13479,7 @@ func (x *CheckpointRequest) String() string {
 func (*CheckpointRequest) ProtoMessage() {}
 
 func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12648,7 +13492,7 @@ func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *CheckpointRequest) GetId() uint64 {
@@ -12735,7 +13579,7 @@ type SavedBy struct {
 
 func (x *SavedBy) Reset() {
 	*x = SavedBy{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12747,7 +13591,7 @@ func (x *SavedBy) String() string {
 func (*SavedBy) ProtoMessage() {}
 
 func (x *SavedBy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12760,7 +13604,7 @@ func (x *SavedBy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedBy.ProtoReflect.Descriptor instead.
 func (*SavedBy) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *SavedBy) GetNode() string {
@@ -12860,7 +13704,7 @@ type StorageMove struct {
 
 func (x *StorageMove) Reset() {
 	*x = StorageMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12872,7 +13716,7 @@ func (x *StorageMove) String() string {
 func (*StorageMove) ProtoMessage() {}
 
 func (x *StorageMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12885,7 +13729,7 @@ func (x *StorageMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMove.ProtoReflect.Descriptor instead.
 func (*StorageMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *StorageMove) GetId() uint64 {
@@ -12977,7 +13821,7 @@ type Cards struct {
 
 func (x *Cards) Reset() {
 	*x = Cards{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12989,7 +13833,7 @@ func (x *Cards) String() string {
 func (*Cards) ProtoMessage() {}
 
 func (x *Cards) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13002,7 +13846,7 @@ func (x *Cards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cards.ProtoReflect.Descriptor instead.
 func (*Cards) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *Cards) GetNetworks() []string {
@@ -13041,7 +13885,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13053,7 +13897,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13066,7 +13910,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *GroupStatus) GetState() GroupState {
@@ -13177,7 +14021,7 @@ type MachineSize struct {
 
 func (x *MachineSize) Reset() {
 	*x = MachineSize{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13189,7 +14033,7 @@ func (x *MachineSize) String() string {
 func (*MachineSize) ProtoMessage() {}
 
 func (x *MachineSize) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13202,7 +14046,7 @@ func (x *MachineSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineSize.ProtoReflect.Descriptor instead.
 func (*MachineSize) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *MachineSize) GetMemoryMib() uint64 {
@@ -13275,7 +14119,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13287,7 +14131,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13300,7 +14144,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *Migration) GetId() uint64 {
@@ -13412,7 +14256,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13424,7 +14268,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13437,7 +14281,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *Event) GetId() uint64 {
@@ -13520,7 +14364,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13532,7 +14376,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13545,7 +14389,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *Applied) GetId() uint64 {
@@ -13574,7 +14418,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13586,7 +14430,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13599,7 +14443,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *Result) GetCode() Code {
@@ -13793,6 +14637,11 @@ type Command struct {
 	//	*Command_ConsoleKeySet
 	//	*Command_GroupControl
 	//	*Command_GroupControlEnd
+	//	*Command_ChecksReport
+	//	*Command_ChecksAge
+	//	*Command_ReplicaChecks
+	//	*Command_Acknowledge
+	//	*Command_AcknowledgementRemove
 	//	*Command_QuotaSet
 	//	*Command_QuotaRemove
 	//	*Command_QuotaReserve
@@ -13823,7 +14672,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13835,7 +14684,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13848,7 +14697,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *Command) GetId() uint64 {
@@ -15268,6 +16117,51 @@ func (x *Command) GetGroupControlEnd() *GroupControlEnd {
 	return nil
 }
 
+func (x *Command) GetChecksReport() *ChecksReport {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChecksReport); ok {
+			return x.ChecksReport
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetChecksAge() *ChecksAge {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChecksAge); ok {
+			return x.ChecksAge
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetReplicaChecks() *ReplicaChecks {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ReplicaChecks); ok {
+			return x.ReplicaChecks
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAcknowledge() *Acknowledgement {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_Acknowledge); ok {
+			return x.Acknowledge
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAcknowledgementRemove() *AcknowledgementRemove {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_AcknowledgementRemove); ok {
+			return x.AcknowledgementRemove
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetQuotaSet() *Quota {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_QuotaSet); ok {
@@ -16087,6 +16981,26 @@ type Command_GroupControlEnd struct {
 	GroupControlEnd *GroupControlEnd `protobuf:"bytes,1701,opt,name=group_control_end,json=groupControlEnd,proto3,oneof"`
 }
 
+type Command_ChecksReport struct {
+	ChecksReport *ChecksReport `protobuf:"bytes,2240,opt,name=checks_report,json=checksReport,proto3,oneof"`
+}
+
+type Command_ChecksAge struct {
+	ChecksAge *ChecksAge `protobuf:"bytes,2241,opt,name=checks_age,json=checksAge,proto3,oneof"`
+}
+
+type Command_ReplicaChecks struct {
+	ReplicaChecks *ReplicaChecks `protobuf:"bytes,2242,opt,name=replica_checks,json=replicaChecks,proto3,oneof"`
+}
+
+type Command_Acknowledge struct {
+	Acknowledge *Acknowledgement `protobuf:"bytes,2243,opt,name=acknowledge,proto3,oneof"`
+}
+
+type Command_AcknowledgementRemove struct {
+	AcknowledgementRemove *AcknowledgementRemove `protobuf:"bytes,2244,opt,name=acknowledgement_remove,json=acknowledgementRemove,proto3,oneof"`
+}
+
 type Command_QuotaSet struct {
 	QuotaSet *Quota `protobuf:"bytes,2140,opt,name=quota_set,json=quotaSet,proto3,oneof"` // changes only the limits that it has
 }
@@ -16483,6 +17397,16 @@ func (*Command_GroupControl) isCommand_Kind() {}
 
 func (*Command_GroupControlEnd) isCommand_Kind() {}
 
+func (*Command_ChecksReport) isCommand_Kind() {}
+
+func (*Command_ChecksAge) isCommand_Kind() {}
+
+func (*Command_ReplicaChecks) isCommand_Kind() {}
+
+func (*Command_Acknowledge) isCommand_Kind() {}
+
+func (*Command_AcknowledgementRemove) isCommand_Kind() {}
+
 func (*Command_QuotaSet) isCommand_Kind() {}
 
 func (*Command_QuotaRemove) isCommand_Kind() {}
@@ -16546,7 +17470,7 @@ type TaskBegin struct {
 
 func (x *TaskBegin) Reset() {
 	*x = TaskBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16558,7 +17482,7 @@ func (x *TaskBegin) String() string {
 func (*TaskBegin) ProtoMessage() {}
 
 func (x *TaskBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16571,7 +17495,7 @@ func (x *TaskBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskBegin.ProtoReflect.Descriptor instead.
 func (*TaskBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *TaskBegin) GetOperation() Operation {
@@ -16640,7 +17564,7 @@ type TaskCommit struct {
 
 func (x *TaskCommit) Reset() {
 	*x = TaskCommit{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16652,7 +17576,7 @@ func (x *TaskCommit) String() string {
 func (*TaskCommit) ProtoMessage() {}
 
 func (x *TaskCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16665,7 +17589,7 @@ func (x *TaskCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCommit.ProtoReflect.Descriptor instead.
 func (*TaskCommit) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *TaskCommit) GetId() uint64 {
@@ -16688,7 +17612,7 @@ type TaskEnd struct {
 
 func (x *TaskEnd) Reset() {
 	*x = TaskEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16700,7 +17624,7 @@ func (x *TaskEnd) String() string {
 func (*TaskEnd) ProtoMessage() {}
 
 func (x *TaskEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16713,7 +17637,7 @@ func (x *TaskEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskEnd.ProtoReflect.Descriptor instead.
 func (*TaskEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *TaskEnd) GetId() uint64 {
@@ -16754,7 +17678,7 @@ type TaskCancel struct {
 
 func (x *TaskCancel) Reset() {
 	*x = TaskCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16766,7 +17690,7 @@ func (x *TaskCancel) String() string {
 func (*TaskCancel) ProtoMessage() {}
 
 func (x *TaskCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16779,7 +17703,7 @@ func (x *TaskCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCancel.ProtoReflect.Descriptor instead.
 func (*TaskCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *TaskCancel) GetId() uint64 {
@@ -16806,7 +17730,7 @@ type TaskProgress struct {
 
 func (x *TaskProgress) Reset() {
 	*x = TaskProgress{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16818,7 +17742,7 @@ func (x *TaskProgress) String() string {
 func (*TaskProgress) ProtoMessage() {}
 
 func (x *TaskProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16831,7 +17755,7 @@ func (x *TaskProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskProgress.ProtoReflect.Descriptor instead.
 func (*TaskProgress) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *TaskProgress) GetTasks() []*TaskBytes {
@@ -16853,7 +17777,7 @@ type TaskBytes struct {
 
 func (x *TaskBytes) Reset() {
 	*x = TaskBytes{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16865,7 +17789,7 @@ func (x *TaskBytes) String() string {
 func (*TaskBytes) ProtoMessage() {}
 
 func (x *TaskBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16878,7 +17802,7 @@ func (x *TaskBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskBytes.ProtoReflect.Descriptor instead.
 func (*TaskBytes) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *TaskBytes) GetMachine() string {
@@ -16920,7 +17844,7 @@ type ReplicaYield struct {
 
 func (x *ReplicaYield) Reset() {
 	*x = ReplicaYield{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16932,7 +17856,7 @@ func (x *ReplicaYield) String() string {
 func (*ReplicaYield) ProtoMessage() {}
 
 func (x *ReplicaYield) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16945,7 +17869,7 @@ func (x *ReplicaYield) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaYield.ProtoReflect.Descriptor instead.
 func (*ReplicaYield) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ReplicaYield) GetMachine() string {
@@ -16971,7 +17895,7 @@ type LeftoverRemoved struct {
 
 func (x *LeftoverRemoved) Reset() {
 	*x = LeftoverRemoved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16983,7 +17907,7 @@ func (x *LeftoverRemoved) String() string {
 func (*LeftoverRemoved) ProtoMessage() {}
 
 func (x *LeftoverRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16996,7 +17920,7 @@ func (x *LeftoverRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftoverRemoved.ProtoReflect.Descriptor instead.
 func (*LeftoverRemoved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *LeftoverRemoved) GetMove() uint64 {
@@ -17016,7 +17940,7 @@ type NotifyAdd struct {
 
 func (x *NotifyAdd) Reset() {
 	*x = NotifyAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17028,7 +17952,7 @@ func (x *NotifyAdd) String() string {
 func (*NotifyAdd) ProtoMessage() {}
 
 func (x *NotifyAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17041,7 +17965,7 @@ func (x *NotifyAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyAdd.ProtoReflect.Descriptor instead.
 func (*NotifyAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *NotifyAdd) GetTarget() *NotifyTarget {
@@ -17060,7 +17984,7 @@ type NotifyRemove struct {
 
 func (x *NotifyRemove) Reset() {
 	*x = NotifyRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17072,7 +17996,7 @@ func (x *NotifyRemove) String() string {
 func (*NotifyRemove) ProtoMessage() {}
 
 func (x *NotifyRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17085,7 +18009,7 @@ func (x *NotifyRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyRemove.ProtoReflect.Descriptor instead.
 func (*NotifyRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *NotifyRemove) GetName() string {
@@ -17107,7 +18031,7 @@ type NotifyAdvance struct {
 
 func (x *NotifyAdvance) Reset() {
 	*x = NotifyAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17119,7 +18043,7 @@ func (x *NotifyAdvance) String() string {
 func (*NotifyAdvance) ProtoMessage() {}
 
 func (x *NotifyAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17132,7 +18056,7 @@ func (x *NotifyAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyAdvance.ProtoReflect.Descriptor instead.
 func (*NotifyAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *NotifyAdvance) GetName() string {
@@ -17168,7 +18092,7 @@ type BackupTargetSet struct {
 
 func (x *BackupTargetSet) Reset() {
 	*x = BackupTargetSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17180,7 +18104,7 @@ func (x *BackupTargetSet) String() string {
 func (*BackupTargetSet) ProtoMessage() {}
 
 func (x *BackupTargetSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17193,7 +18117,7 @@ func (x *BackupTargetSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetSet.ProtoReflect.Descriptor instead.
 func (*BackupTargetSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *BackupTargetSet) GetTarget() *BackupTarget {
@@ -17226,7 +18150,7 @@ type BackupTargetRemove struct {
 
 func (x *BackupTargetRemove) Reset() {
 	*x = BackupTargetRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17238,7 +18162,7 @@ func (x *BackupTargetRemove) String() string {
 func (*BackupTargetRemove) ProtoMessage() {}
 
 func (x *BackupTargetRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17251,7 +18175,7 @@ func (x *BackupTargetRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetRemove.ProtoReflect.Descriptor instead.
 func (*BackupTargetRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *BackupTargetRemove) GetName() string {
@@ -17271,7 +18195,7 @@ type BackupScheduleSet struct {
 
 func (x *BackupScheduleSet) Reset() {
 	*x = BackupScheduleSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17283,7 +18207,7 @@ func (x *BackupScheduleSet) String() string {
 func (*BackupScheduleSet) ProtoMessage() {}
 
 func (x *BackupScheduleSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17296,7 +18220,7 @@ func (x *BackupScheduleSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleSet.ProtoReflect.Descriptor instead.
 func (*BackupScheduleSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *BackupScheduleSet) GetSchedule() *BackupSchedule {
@@ -17315,7 +18239,7 @@ type BackupScheduleRemove struct {
 
 func (x *BackupScheduleRemove) Reset() {
 	*x = BackupScheduleRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17327,7 +18251,7 @@ func (x *BackupScheduleRemove) String() string {
 func (*BackupScheduleRemove) ProtoMessage() {}
 
 func (x *BackupScheduleRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17340,7 +18264,7 @@ func (x *BackupScheduleRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleRemove.ProtoReflect.Descriptor instead.
 func (*BackupScheduleRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *BackupScheduleRemove) GetName() string {
@@ -17365,7 +18289,7 @@ type BackupSlot struct {
 
 func (x *BackupSlot) Reset() {
 	*x = BackupSlot{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17377,7 +18301,7 @@ func (x *BackupSlot) String() string {
 func (*BackupSlot) ProtoMessage() {}
 
 func (x *BackupSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17390,7 +18314,7 @@ func (x *BackupSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSlot.ProtoReflect.Descriptor instead.
 func (*BackupSlot) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *BackupSlot) GetSchedule() string {
@@ -17439,7 +18363,7 @@ type BackupRun struct {
 
 func (x *BackupRun) Reset() {
 	*x = BackupRun{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17451,7 +18375,7 @@ func (x *BackupRun) String() string {
 func (*BackupRun) ProtoMessage() {}
 
 func (x *BackupRun) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17464,7 +18388,7 @@ func (x *BackupRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRun.ProtoReflect.Descriptor instead.
 func (*BackupRun) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *BackupRun) GetMachines() []string {
@@ -17491,7 +18415,7 @@ type BackupCancel struct {
 
 func (x *BackupCancel) Reset() {
 	*x = BackupCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17503,7 +18427,7 @@ func (x *BackupCancel) String() string {
 func (*BackupCancel) ProtoMessage() {}
 
 func (x *BackupCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17516,7 +18440,7 @@ func (x *BackupCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupCancel.ProtoReflect.Descriptor instead.
 func (*BackupCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *BackupCancel) GetMachine() string {
@@ -17547,7 +18471,7 @@ type BackupBegin struct {
 
 func (x *BackupBegin) Reset() {
 	*x = BackupBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17559,7 +18483,7 @@ func (x *BackupBegin) String() string {
 func (*BackupBegin) ProtoMessage() {}
 
 func (x *BackupBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17572,7 +18496,7 @@ func (x *BackupBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupBegin.ProtoReflect.Descriptor instead.
 func (*BackupBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *BackupBegin) GetMachine() string {
@@ -17626,7 +18550,7 @@ type BackupEnd struct {
 
 func (x *BackupEnd) Reset() {
 	*x = BackupEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17638,7 +18562,7 @@ func (x *BackupEnd) String() string {
 func (*BackupEnd) ProtoMessage() {}
 
 func (x *BackupEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17651,7 +18575,7 @@ func (x *BackupEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupEnd.ProtoReflect.Descriptor instead.
 func (*BackupEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *BackupEnd) GetMachine() string {
@@ -17717,7 +18641,7 @@ type BackupRead struct {
 
 func (x *BackupRead) Reset() {
 	*x = BackupRead{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17729,7 +18653,7 @@ func (x *BackupRead) String() string {
 func (*BackupRead) ProtoMessage() {}
 
 func (x *BackupRead) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17742,7 +18666,7 @@ func (x *BackupRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRead.ProtoReflect.Descriptor instead.
 func (*BackupRead) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *BackupRead) GetMachine() string {
@@ -17785,7 +18709,7 @@ type BackupChecked struct {
 
 func (x *BackupChecked) Reset() {
 	*x = BackupChecked{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17797,7 +18721,7 @@ func (x *BackupChecked) String() string {
 func (*BackupChecked) ProtoMessage() {}
 
 func (x *BackupChecked) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17810,7 +18734,7 @@ func (x *BackupChecked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChecked.ProtoReflect.Descriptor instead.
 func (*BackupChecked) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *BackupChecked) GetMachine() string {
@@ -17843,7 +18767,7 @@ type BackupReportingSet struct {
 
 func (x *BackupReportingSet) Reset() {
 	*x = BackupReportingSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17855,7 +18779,7 @@ func (x *BackupReportingSet) String() string {
 func (*BackupReportingSet) ProtoMessage() {}
 
 func (x *BackupReportingSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17868,7 +18792,7 @@ func (x *BackupReportingSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReportingSet.ProtoReflect.Descriptor instead.
 func (*BackupReportingSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *BackupReportingSet) GetReporting() *BackupReporting {
@@ -17892,7 +18816,7 @@ type BackupReport struct {
 
 func (x *BackupReport) Reset() {
 	*x = BackupReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17904,7 +18828,7 @@ func (x *BackupReport) String() string {
 func (*BackupReport) ProtoMessage() {}
 
 func (x *BackupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17917,7 +18841,7 @@ func (x *BackupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReport.ProtoReflect.Descriptor instead.
 func (*BackupReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *BackupReport) GetAfterMs() int64 {
@@ -17968,7 +18892,7 @@ type BackupLatest struct {
 
 func (x *BackupLatest) Reset() {
 	*x = BackupLatest{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17980,7 +18904,7 @@ func (x *BackupLatest) String() string {
 func (*BackupLatest) ProtoMessage() {}
 
 func (x *BackupLatest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17993,7 +18917,7 @@ func (x *BackupLatest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupLatest.ProtoReflect.Descriptor instead.
 func (*BackupLatest) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *BackupLatest) GetMachine() string {
@@ -18034,7 +18958,7 @@ type PeerInvite struct {
 
 func (x *PeerInvite) Reset() {
 	*x = PeerInvite{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18046,7 +18970,7 @@ func (x *PeerInvite) String() string {
 func (*PeerInvite) ProtoMessage() {}
 
 func (x *PeerInvite) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18059,7 +18983,7 @@ func (x *PeerInvite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerInvite.ProtoReflect.Descriptor instead.
 func (*PeerInvite) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *PeerInvite) GetInvitation() *Invitation {
@@ -18079,7 +19003,7 @@ type PeerAdd struct {
 
 func (x *PeerAdd) Reset() {
 	*x = PeerAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18091,7 +19015,7 @@ func (x *PeerAdd) String() string {
 func (*PeerAdd) ProtoMessage() {}
 
 func (x *PeerAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18104,7 +19028,7 @@ func (x *PeerAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAdd.ProtoReflect.Descriptor instead.
 func (*PeerAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *PeerAdd) GetPeer() *Peer {
@@ -18132,7 +19056,7 @@ type PeerSet struct {
 
 func (x *PeerSet) Reset() {
 	*x = PeerSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18144,7 +19068,7 @@ func (x *PeerSet) String() string {
 func (*PeerSet) ProtoMessage() {}
 
 func (x *PeerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18157,7 +19081,7 @@ func (x *PeerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSet.ProtoReflect.Descriptor instead.
 func (*PeerSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *PeerSet) GetName() string {
@@ -18190,7 +19114,7 @@ type PeerRemove struct {
 
 func (x *PeerRemove) Reset() {
 	*x = PeerRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18202,7 +19126,7 @@ func (x *PeerRemove) String() string {
 func (*PeerRemove) ProtoMessage() {}
 
 func (x *PeerRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18215,7 +19139,7 @@ func (x *PeerRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRemove.ProtoReflect.Descriptor instead.
 func (*PeerRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *PeerRemove) GetName() string {
@@ -18242,7 +19166,7 @@ type PeerHeard struct {
 
 func (x *PeerHeard) Reset() {
 	*x = PeerHeard{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18254,7 +19178,7 @@ func (x *PeerHeard) String() string {
 func (*PeerHeard) ProtoMessage() {}
 
 func (x *PeerHeard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18267,7 +19191,7 @@ func (x *PeerHeard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerHeard.ProtoReflect.Descriptor instead.
 func (*PeerHeard) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *PeerHeard) GetPeer() string {
@@ -18334,7 +19258,7 @@ type SiteAlive struct {
 
 func (x *SiteAlive) Reset() {
 	*x = SiteAlive{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18346,7 +19270,7 @@ func (x *SiteAlive) String() string {
 func (*SiteAlive) ProtoMessage() {}
 
 func (x *SiteAlive) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18359,7 +19283,7 @@ func (x *SiteAlive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteAlive.ProtoReflect.Descriptor instead.
 func (*SiteAlive) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 type ReplicaEnable struct {
@@ -18375,7 +19299,7 @@ type ReplicaEnable struct {
 
 func (x *ReplicaEnable) Reset() {
 	*x = ReplicaEnable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18387,7 +19311,7 @@ func (x *ReplicaEnable) String() string {
 func (*ReplicaEnable) ProtoMessage() {}
 
 func (x *ReplicaEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18400,7 +19324,7 @@ func (x *ReplicaEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaEnable.ProtoReflect.Descriptor instead.
 func (*ReplicaEnable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *ReplicaEnable) GetMachine() string {
@@ -18447,7 +19371,7 @@ type ReplicaDisable struct {
 
 func (x *ReplicaDisable) Reset() {
 	*x = ReplicaDisable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18459,7 +19383,7 @@ func (x *ReplicaDisable) String() string {
 func (*ReplicaDisable) ProtoMessage() {}
 
 func (x *ReplicaDisable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18472,7 +19396,7 @@ func (x *ReplicaDisable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaDisable.ProtoReflect.Descriptor instead.
 func (*ReplicaDisable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *ReplicaDisable) GetMachine() string {
@@ -18492,7 +19416,7 @@ type ReplicaDue struct {
 
 func (x *ReplicaDue) Reset() {
 	*x = ReplicaDue{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18504,7 +19428,7 @@ func (x *ReplicaDue) String() string {
 func (*ReplicaDue) ProtoMessage() {}
 
 func (x *ReplicaDue) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18517,7 +19441,7 @@ func (x *ReplicaDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaDue.ProtoReflect.Descriptor instead.
 func (*ReplicaDue) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *ReplicaDue) GetMachine() string {
@@ -18536,7 +19460,7 @@ type ReplicaLate struct {
 
 func (x *ReplicaLate) Reset() {
 	*x = ReplicaLate{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18548,7 +19472,7 @@ func (x *ReplicaLate) String() string {
 func (*ReplicaLate) ProtoMessage() {}
 
 func (x *ReplicaLate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18561,7 +19485,7 @@ func (x *ReplicaLate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLate.ProtoReflect.Descriptor instead.
 func (*ReplicaLate) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *ReplicaLate) GetMachine() string {
@@ -18587,7 +19511,7 @@ type ReplicaReceive struct {
 
 func (x *ReplicaReceive) Reset() {
 	*x = ReplicaReceive{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18599,7 +19523,7 @@ func (x *ReplicaReceive) String() string {
 func (*ReplicaReceive) ProtoMessage() {}
 
 func (x *ReplicaReceive) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18612,7 +19536,7 @@ func (x *ReplicaReceive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReceive.ProtoReflect.Descriptor instead.
 func (*ReplicaReceive) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *ReplicaReceive) GetPeer() string {
@@ -18670,7 +19594,7 @@ type ReplicaLeave struct {
 
 func (x *ReplicaLeave) Reset() {
 	*x = ReplicaLeave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18682,7 +19606,7 @@ func (x *ReplicaLeave) String() string {
 func (*ReplicaLeave) ProtoMessage() {}
 
 func (x *ReplicaLeave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18695,7 +19619,7 @@ func (x *ReplicaLeave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLeave.ProtoReflect.Descriptor instead.
 func (*ReplicaLeave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ReplicaLeave) GetMachine() string {
@@ -18737,7 +19661,7 @@ type ReplicaTake struct {
 
 func (x *ReplicaTake) Reset() {
 	*x = ReplicaTake{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18749,7 +19673,7 @@ func (x *ReplicaTake) String() string {
 func (*ReplicaTake) ProtoMessage() {}
 
 func (x *ReplicaTake) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18762,7 +19686,7 @@ func (x *ReplicaTake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaTake.ProtoReflect.Descriptor instead.
 func (*ReplicaTake) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *ReplicaTake) GetMachine() string {
@@ -18796,7 +19720,7 @@ type ReplicaRestore struct {
 
 func (x *ReplicaRestore) Reset() {
 	*x = ReplicaRestore{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18808,7 +19732,7 @@ func (x *ReplicaRestore) String() string {
 func (*ReplicaRestore) ProtoMessage() {}
 
 func (x *ReplicaRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18821,7 +19745,7 @@ func (x *ReplicaRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaRestore.ProtoReflect.Descriptor instead.
 func (*ReplicaRestore) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *ReplicaRestore) GetReplica() *Replica {
@@ -18842,7 +19766,7 @@ type AuthorityAdd struct {
 
 func (x *AuthorityAdd) Reset() {
 	*x = AuthorityAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18854,7 +19778,7 @@ func (x *AuthorityAdd) String() string {
 func (*AuthorityAdd) ProtoMessage() {}
 
 func (x *AuthorityAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18867,7 +19791,7 @@ func (x *AuthorityAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityAdd.ProtoReflect.Descriptor instead.
 func (*AuthorityAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *AuthorityAdd) GetCertificate() []byte {
@@ -18895,7 +19819,7 @@ type AuthorityAdvance struct {
 
 func (x *AuthorityAdvance) Reset() {
 	*x = AuthorityAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18907,7 +19831,7 @@ func (x *AuthorityAdvance) String() string {
 func (*AuthorityAdvance) ProtoMessage() {}
 
 func (x *AuthorityAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18920,7 +19844,7 @@ func (x *AuthorityAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityAdvance.ProtoReflect.Descriptor instead.
 func (*AuthorityAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *AuthorityAdvance) GetId() uint64 {
@@ -18949,7 +19873,7 @@ type AdministratorAdd struct {
 
 func (x *AdministratorAdd) Reset() {
 	*x = AdministratorAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18961,7 +19885,7 @@ func (x *AdministratorAdd) String() string {
 func (*AdministratorAdd) ProtoMessage() {}
 
 func (x *AdministratorAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18974,7 +19898,7 @@ func (x *AdministratorAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorAdd.ProtoReflect.Descriptor instead.
 func (*AdministratorAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{174}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *AdministratorAdd) GetAdministrator() *Administrator {
@@ -19001,7 +19925,7 @@ type AdministratorRemove struct {
 
 func (x *AdministratorRemove) Reset() {
 	*x = AdministratorRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19013,7 +19937,7 @@ func (x *AdministratorRemove) String() string {
 func (*AdministratorRemove) ProtoMessage() {}
 
 func (x *AdministratorRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19026,7 +19950,7 @@ func (x *AdministratorRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorRemove.ProtoReflect.Descriptor instead.
 func (*AdministratorRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{175}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *AdministratorRemove) GetUser() string {
@@ -19047,7 +19971,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19059,7 +19983,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19072,7 +19996,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{176}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *GossipKey) GetGeneration() uint64 {
@@ -19099,7 +20023,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19111,7 +20035,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19124,7 +20048,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{177}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *ClusterUpgrade) GetFormat() uint32 {
@@ -19143,7 +20067,7 @@ type NodeAdd struct {
 
 func (x *NodeAdd) Reset() {
 	*x = NodeAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19155,7 +20079,7 @@ func (x *NodeAdd) String() string {
 func (*NodeAdd) ProtoMessage() {}
 
 func (x *NodeAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19168,7 +20092,7 @@ func (x *NodeAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAdd.ProtoReflect.Descriptor instead.
 func (*NodeAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{178}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *NodeAdd) GetNode() *Node {
@@ -19187,7 +20111,7 @@ type NodeRemove struct {
 
 func (x *NodeRemove) Reset() {
 	*x = NodeRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19199,7 +20123,7 @@ func (x *NodeRemove) String() string {
 func (*NodeRemove) ProtoMessage() {}
 
 func (x *NodeRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19212,7 +20136,7 @@ func (x *NodeRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemove.ProtoReflect.Descriptor instead.
 func (*NodeRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{179}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *NodeRemove) GetNode() uint64 {
@@ -19232,7 +20156,7 @@ type NodeLeave struct {
 
 func (x *NodeLeave) Reset() {
 	*x = NodeLeave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19244,7 +20168,7 @@ func (x *NodeLeave) String() string {
 func (*NodeLeave) ProtoMessage() {}
 
 func (x *NodeLeave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19257,7 +20181,7 @@ func (x *NodeLeave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLeave.ProtoReflect.Descriptor instead.
 func (*NodeLeave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{180}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *NodeLeave) GetNode() uint64 {
@@ -19284,7 +20208,7 @@ type NodeSet struct {
 
 func (x *NodeSet) Reset() {
 	*x = NodeSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19296,7 +20220,7 @@ func (x *NodeSet) String() string {
 func (*NodeSet) ProtoMessage() {}
 
 func (x *NodeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19309,7 +20233,7 @@ func (x *NodeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSet.ProtoReflect.Descriptor instead.
 func (*NodeSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{181}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *NodeSet) GetNode() uint64 {
@@ -19345,7 +20269,7 @@ type NodeDown struct {
 
 func (x *NodeDown) Reset() {
 	*x = NodeDown{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19357,7 +20281,7 @@ func (x *NodeDown) String() string {
 func (*NodeDown) ProtoMessage() {}
 
 func (x *NodeDown) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19370,7 +20294,7 @@ func (x *NodeDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDown.ProtoReflect.Descriptor instead.
 func (*NodeDown) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{182}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *NodeDown) GetNode() uint64 {
@@ -19454,7 +20378,7 @@ type FenceProof struct {
 
 func (x *FenceProof) Reset() {
 	*x = FenceProof{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19466,7 +20390,7 @@ func (x *FenceProof) String() string {
 func (*FenceProof) ProtoMessage() {}
 
 func (x *FenceProof) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19479,7 +20403,7 @@ func (x *FenceProof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceProof.ProtoReflect.Descriptor instead.
 func (*FenceProof) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{183}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *FenceProof) GetNode() uint64 {
@@ -19514,7 +20438,7 @@ type PowerSet struct {
 
 func (x *PowerSet) Reset() {
 	*x = PowerSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19526,7 +20450,7 @@ func (x *PowerSet) String() string {
 func (*PowerSet) ProtoMessage() {}
 
 func (x *PowerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19539,7 +20463,7 @@ func (x *PowerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerSet.ProtoReflect.Descriptor instead.
 func (*PowerSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{184}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *PowerSet) GetNode() uint64 {
@@ -19569,7 +20493,7 @@ type PowerCut struct {
 
 func (x *PowerCut) Reset() {
 	*x = PowerCut{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19581,7 +20505,7 @@ func (x *PowerCut) String() string {
 func (*PowerCut) ProtoMessage() {}
 
 func (x *PowerCut) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19594,7 +20518,7 @@ func (x *PowerCut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerCut.ProtoReflect.Descriptor instead.
 func (*PowerCut) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{185}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *PowerCut) GetNode() uint64 {
@@ -19638,7 +20562,7 @@ type PowerFailed struct {
 
 func (x *PowerFailed) Reset() {
 	*x = PowerFailed{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19650,7 +20574,7 @@ func (x *PowerFailed) String() string {
 func (*PowerFailed) ProtoMessage() {}
 
 func (x *PowerFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19663,7 +20587,7 @@ func (x *PowerFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerFailed.ProtoReflect.Descriptor instead.
 func (*PowerFailed) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{186}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *PowerFailed) GetNode() uint64 {
@@ -19705,7 +20629,7 @@ type PowerRestored struct {
 
 func (x *PowerRestored) Reset() {
 	*x = PowerRestored{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19717,7 +20641,7 @@ func (x *PowerRestored) String() string {
 func (*PowerRestored) ProtoMessage() {}
 
 func (x *PowerRestored) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19730,7 +20654,7 @@ func (x *PowerRestored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerRestored.ProtoReflect.Descriptor instead.
 func (*PowerRestored) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{187}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *PowerRestored) GetNode() uint64 {
@@ -19757,7 +20681,7 @@ type NodeUp struct {
 
 func (x *NodeUp) Reset() {
 	*x = NodeUp{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19769,7 +20693,7 @@ func (x *NodeUp) String() string {
 func (*NodeUp) ProtoMessage() {}
 
 func (x *NodeUp) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19782,7 +20706,7 @@ func (x *NodeUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeUp.ProtoReflect.Descriptor instead.
 func (*NodeUp) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{188}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *NodeUp) GetNode() uint64 {
@@ -19811,7 +20735,7 @@ type NodeReport struct {
 
 func (x *NodeReport) Reset() {
 	*x = NodeReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19823,7 +20747,7 @@ func (x *NodeReport) String() string {
 func (*NodeReport) ProtoMessage() {}
 
 func (x *NodeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19836,7 +20760,7 @@ func (x *NodeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReport.ProtoReflect.Descriptor instead.
 func (*NodeReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{189}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *NodeReport) GetNode() uint64 {
@@ -19876,7 +20800,7 @@ type DiskAdd struct {
 
 func (x *DiskAdd) Reset() {
 	*x = DiskAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19888,7 +20812,7 @@ func (x *DiskAdd) String() string {
 func (*DiskAdd) ProtoMessage() {}
 
 func (x *DiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19901,7 +20825,7 @@ func (x *DiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAdd.ProtoReflect.Descriptor instead.
 func (*DiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{190}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *DiskAdd) GetDisk() *Disk {
@@ -19923,7 +20847,7 @@ type DiskClaim struct {
 
 func (x *DiskClaim) Reset() {
 	*x = DiskClaim{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19935,7 +20859,7 @@ func (x *DiskClaim) String() string {
 func (*DiskClaim) ProtoMessage() {}
 
 func (x *DiskClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19948,7 +20872,7 @@ func (x *DiskClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskClaim.ProtoReflect.Descriptor instead.
 func (*DiskClaim) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{191}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *DiskClaim) GetDisk() string {
@@ -19981,7 +20905,7 @@ type PortalAdd struct {
 
 func (x *PortalAdd) Reset() {
 	*x = PortalAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19993,7 +20917,7 @@ func (x *PortalAdd) String() string {
 func (*PortalAdd) ProtoMessage() {}
 
 func (x *PortalAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20006,7 +20930,7 @@ func (x *PortalAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortalAdd.ProtoReflect.Descriptor instead.
 func (*PortalAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{192}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *PortalAdd) GetPortal() string {
@@ -20025,7 +20949,7 @@ type PortalRemove struct {
 
 func (x *PortalRemove) Reset() {
 	*x = PortalRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20037,7 +20961,7 @@ func (x *PortalRemove) String() string {
 func (*PortalRemove) ProtoMessage() {}
 
 func (x *PortalRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20050,7 +20974,7 @@ func (x *PortalRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortalRemove.ProtoReflect.Descriptor instead.
 func (*PortalRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{193}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *PortalRemove) GetPortal() string {
@@ -20069,7 +20993,7 @@ type DiskRemove struct {
 
 func (x *DiskRemove) Reset() {
 	*x = DiskRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20081,7 +21005,7 @@ func (x *DiskRemove) String() string {
 func (*DiskRemove) ProtoMessage() {}
 
 func (x *DiskRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20094,7 +21018,7 @@ func (x *DiskRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskRemove.ProtoReflect.Descriptor instead.
 func (*DiskRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{194}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *DiskRemove) GetDisk() string {
@@ -20118,7 +21042,7 @@ type QuorumSet struct {
 
 func (x *QuorumSet) Reset() {
 	*x = QuorumSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20130,7 +21054,7 @@ func (x *QuorumSet) String() string {
 func (*QuorumSet) ProtoMessage() {}
 
 func (x *QuorumSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20143,7 +21067,7 @@ func (x *QuorumSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSet.ProtoReflect.Descriptor instead.
 func (*QuorumSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{195}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *QuorumSet) GetMode() QuorumMode {
@@ -20199,7 +21123,7 @@ type WitnessHosted struct {
 
 func (x *WitnessHosted) Reset() {
 	*x = WitnessHosted{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20211,7 +21135,7 @@ func (x *WitnessHosted) String() string {
 func (*WitnessHosted) ProtoMessage() {}
 
 func (x *WitnessHosted) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20224,7 +21148,7 @@ func (x *WitnessHosted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessHosted.ProtoReflect.Descriptor instead.
 func (*WitnessHosted) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{196}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *WitnessHosted) GetNode() uint64 {
@@ -20257,7 +21181,7 @@ type WitnessDropped struct {
 
 func (x *WitnessDropped) Reset() {
 	*x = WitnessDropped{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20269,7 +21193,7 @@ func (x *WitnessDropped) String() string {
 func (*WitnessDropped) ProtoMessage() {}
 
 func (x *WitnessDropped) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20282,7 +21206,7 @@ func (x *WitnessDropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessDropped.ProtoReflect.Descriptor instead.
 func (*WitnessDropped) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{197}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *WitnessDropped) GetVoter() uint64 {
@@ -20301,7 +21225,7 @@ type CsvEnable struct {
 
 func (x *CsvEnable) Reset() {
 	*x = CsvEnable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20313,7 +21237,7 @@ func (x *CsvEnable) String() string {
 func (*CsvEnable) ProtoMessage() {}
 
 func (x *CsvEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20326,7 +21250,7 @@ func (x *CsvEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnable.ProtoReflect.Descriptor instead.
 func (*CsvEnable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{198}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *CsvEnable) GetEnabled() bool {
@@ -20351,7 +21275,7 @@ type VolumeAdd struct {
 
 func (x *VolumeAdd) Reset() {
 	*x = VolumeAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20363,7 +21287,7 @@ func (x *VolumeAdd) String() string {
 func (*VolumeAdd) ProtoMessage() {}
 
 func (x *VolumeAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20376,7 +21300,7 @@ func (x *VolumeAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeAdd.ProtoReflect.Descriptor instead.
 func (*VolumeAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{199}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *VolumeAdd) GetName() string {
@@ -20441,7 +21365,7 @@ type VolumeAssign struct {
 
 func (x *VolumeAssign) Reset() {
 	*x = VolumeAssign{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20453,7 +21377,7 @@ func (x *VolumeAssign) String() string {
 func (*VolumeAssign) ProtoMessage() {}
 
 func (x *VolumeAssign) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20466,7 +21390,7 @@ func (x *VolumeAssign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeAssign.ProtoReflect.Descriptor instead.
 func (*VolumeAssign) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{200}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *VolumeAssign) GetName() string {
@@ -20522,7 +21446,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20534,7 +21458,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20547,7 +21471,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{201}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *VolumeReport) GetName() string {
@@ -20634,7 +21558,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20646,7 +21570,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20659,7 +21583,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{202}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *VolumeMove) GetName() string {
@@ -20713,7 +21637,7 @@ type VolumeReleased struct {
 
 func (x *VolumeReleased) Reset() {
 	*x = VolumeReleased{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20725,7 +21649,7 @@ func (x *VolumeReleased) String() string {
 func (*VolumeReleased) ProtoMessage() {}
 
 func (x *VolumeReleased) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20738,7 +21662,7 @@ func (x *VolumeReleased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReleased.ProtoReflect.Descriptor instead.
 func (*VolumeReleased) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{203}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *VolumeReleased) GetName() string {
@@ -20789,7 +21713,7 @@ type VolumeMaintenance struct {
 
 func (x *VolumeMaintenance) Reset() {
 	*x = VolumeMaintenance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20801,7 +21725,7 @@ func (x *VolumeMaintenance) String() string {
 func (*VolumeMaintenance) ProtoMessage() {}
 
 func (x *VolumeMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20814,7 +21738,7 @@ func (x *VolumeMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMaintenance.ProtoReflect.Descriptor instead.
 func (*VolumeMaintenance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{204}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *VolumeMaintenance) GetName() string {
@@ -20855,7 +21779,7 @@ type VolumeRemove struct {
 
 func (x *VolumeRemove) Reset() {
 	*x = VolumeRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20867,7 +21791,7 @@ func (x *VolumeRemove) String() string {
 func (*VolumeRemove) ProtoMessage() {}
 
 func (x *VolumeRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20880,7 +21804,7 @@ func (x *VolumeRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRemove.ProtoReflect.Descriptor instead.
 func (*VolumeRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{205}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *VolumeRemove) GetName() string {
@@ -20900,7 +21824,7 @@ type VolumeRemoved struct {
 
 func (x *VolumeRemoved) Reset() {
 	*x = VolumeRemoved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20912,7 +21836,7 @@ func (x *VolumeRemoved) String() string {
 func (*VolumeRemoved) ProtoMessage() {}
 
 func (x *VolumeRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20925,7 +21849,7 @@ func (x *VolumeRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRemoved.ProtoReflect.Descriptor instead.
 func (*VolumeRemoved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{206}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *VolumeRemoved) GetName() string {
@@ -20952,7 +21876,7 @@ type VolumeSet struct {
 
 func (x *VolumeSet) Reset() {
 	*x = VolumeSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20964,7 +21888,7 @@ func (x *VolumeSet) String() string {
 func (*VolumeSet) ProtoMessage() {}
 
 func (x *VolumeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20977,7 +21901,7 @@ func (x *VolumeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSet.ProtoReflect.Descriptor instead.
 func (*VolumeSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{207}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *VolumeSet) GetName() string {
@@ -21007,7 +21931,7 @@ type VolumeUnmap struct {
 
 func (x *VolumeUnmap) Reset() {
 	*x = VolumeUnmap{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21019,7 +21943,7 @@ func (x *VolumeUnmap) String() string {
 func (*VolumeUnmap) ProtoMessage() {}
 
 func (x *VolumeUnmap) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21032,7 +21956,7 @@ func (x *VolumeUnmap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeUnmap.ProtoReflect.Descriptor instead.
 func (*VolumeUnmap) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{208}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *VolumeUnmap) GetName() string {
@@ -21076,7 +22000,7 @@ type VolumeGrown struct {
 
 func (x *VolumeGrown) Reset() {
 	*x = VolumeGrown{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21088,7 +22012,7 @@ func (x *VolumeGrown) String() string {
 func (*VolumeGrown) ProtoMessage() {}
 
 func (x *VolumeGrown) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21101,7 +22025,7 @@ func (x *VolumeGrown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeGrown.ProtoReflect.Descriptor instead.
 func (*VolumeGrown) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{209}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *VolumeGrown) GetName() string {
@@ -21143,7 +22067,7 @@ type GroupAdd struct {
 
 func (x *GroupAdd) Reset() {
 	*x = GroupAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21155,7 +22079,7 @@ func (x *GroupAdd) String() string {
 func (*GroupAdd) ProtoMessage() {}
 
 func (x *GroupAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21168,7 +22092,7 @@ func (x *GroupAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAdd.ProtoReflect.Descriptor instead.
 func (*GroupAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{210}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *GroupAdd) GetGroup() *Group {
@@ -21204,7 +22128,7 @@ type GroupPolicySet struct {
 
 func (x *GroupPolicySet) Reset() {
 	*x = GroupPolicySet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21216,7 +22140,7 @@ func (x *GroupPolicySet) String() string {
 func (*GroupPolicySet) ProtoMessage() {}
 
 func (x *GroupPolicySet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21229,7 +22153,7 @@ func (x *GroupPolicySet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPolicySet.ProtoReflect.Descriptor instead.
 func (*GroupPolicySet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{211}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *GroupPolicySet) GetName() string {
@@ -21268,7 +22192,7 @@ type ResourceSet struct {
 
 func (x *ResourceSet) Reset() {
 	*x = ResourceSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21280,7 +22204,7 @@ func (x *ResourceSet) String() string {
 func (*ResourceSet) ProtoMessage() {}
 
 func (x *ResourceSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21293,7 +22217,7 @@ func (x *ResourceSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSet.ProtoReflect.Descriptor instead.
 func (*ResourceSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{212}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *ResourceSet) GetGroup() string {
@@ -21341,7 +22265,7 @@ type ResourceRemove struct {
 
 func (x *ResourceRemove) Reset() {
 	*x = ResourceRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21353,7 +22277,7 @@ func (x *ResourceRemove) String() string {
 func (*ResourceRemove) ProtoMessage() {}
 
 func (x *ResourceRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21366,7 +22290,7 @@ func (x *ResourceRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemove.ProtoReflect.Descriptor instead.
 func (*ResourceRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{213}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *ResourceRemove) GetGroup() string {
@@ -21395,7 +22319,7 @@ type GroupHealth struct {
 
 func (x *GroupHealth) Reset() {
 	*x = GroupHealth{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21407,7 +22331,7 @@ func (x *GroupHealth) String() string {
 func (*GroupHealth) ProtoMessage() {}
 
 func (x *GroupHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21420,7 +22344,7 @@ func (x *GroupHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupHealth.ProtoReflect.Descriptor instead.
 func (*GroupHealth) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{214}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *GroupHealth) GetName() string {
@@ -21459,7 +22383,7 @@ type GroupAnswer struct {
 
 func (x *GroupAnswer) Reset() {
 	*x = GroupAnswer{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21471,7 +22395,7 @@ func (x *GroupAnswer) String() string {
 func (*GroupAnswer) ProtoMessage() {}
 
 func (x *GroupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21484,7 +22408,7 @@ func (x *GroupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAnswer.ProtoReflect.Descriptor instead.
 func (*GroupAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{215}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *GroupAnswer) GetName() string {
@@ -21539,7 +22463,7 @@ type AffinitySet struct {
 
 func (x *AffinitySet) Reset() {
 	*x = AffinitySet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21551,7 +22475,7 @@ func (x *AffinitySet) String() string {
 func (*AffinitySet) ProtoMessage() {}
 
 func (x *AffinitySet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21564,7 +22488,7 @@ func (x *AffinitySet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffinitySet.ProtoReflect.Descriptor instead.
 func (*AffinitySet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{216}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *AffinitySet) GetAffinity() *Affinity {
@@ -21583,7 +22507,7 @@ type AffinityRemove struct {
 
 func (x *AffinityRemove) Reset() {
 	*x = AffinityRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21595,7 +22519,7 @@ func (x *AffinityRemove) String() string {
 func (*AffinityRemove) ProtoMessage() {}
 
 func (x *AffinityRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21608,7 +22532,7 @@ func (x *AffinityRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffinityRemove.ProtoReflect.Descriptor instead.
 func (*AffinityRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{217}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *AffinityRemove) GetName() string {
@@ -21629,7 +22553,7 @@ type PlacementSet struct {
 
 func (x *PlacementSet) Reset() {
 	*x = PlacementSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21641,7 +22565,7 @@ func (x *PlacementSet) String() string {
 func (*PlacementSet) ProtoMessage() {}
 
 func (x *PlacementSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21654,7 +22578,7 @@ func (x *PlacementSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementSet.ProtoReflect.Descriptor instead.
 func (*PlacementSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{218}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *PlacementSet) GetSettings() *PlacementSettings {
@@ -21682,7 +22606,7 @@ type QuarantineEnd struct {
 
 func (x *QuarantineEnd) Reset() {
 	*x = QuarantineEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21694,7 +22618,7 @@ func (x *QuarantineEnd) String() string {
 func (*QuarantineEnd) ProtoMessage() {}
 
 func (x *QuarantineEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21707,7 +22631,7 @@ func (x *QuarantineEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineEnd.ProtoReflect.Descriptor instead.
 func (*QuarantineEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{219}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *QuarantineEnd) GetNode() uint64 {
@@ -21735,7 +22659,7 @@ type BalanceSet struct {
 
 func (x *BalanceSet) Reset() {
 	*x = BalanceSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21747,7 +22671,7 @@ func (x *BalanceSet) String() string {
 func (*BalanceSet) ProtoMessage() {}
 
 func (x *BalanceSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21760,7 +22684,7 @@ func (x *BalanceSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceSet.ProtoReflect.Descriptor instead.
 func (*BalanceSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{220}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *BalanceSet) GetSettings() *BalanceSettings {
@@ -21788,7 +22712,7 @@ type NodeClassify struct {
 
 func (x *NodeClassify) Reset() {
 	*x = NodeClassify{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21800,7 +22724,7 @@ func (x *NodeClassify) String() string {
 func (*NodeClassify) ProtoMessage() {}
 
 func (x *NodeClassify) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21813,7 +22737,7 @@ func (x *NodeClassify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeClassify.ProtoReflect.Descriptor instead.
 func (*NodeClassify) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{221}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *NodeClassify) GetNode() uint64 {
@@ -21840,7 +22764,7 @@ type UpdateStart struct {
 
 func (x *UpdateStart) Reset() {
 	*x = UpdateStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21852,7 +22776,7 @@ func (x *UpdateStart) String() string {
 func (*UpdateStart) ProtoMessage() {}
 
 func (x *UpdateStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21865,7 +22789,7 @@ func (x *UpdateStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStart.ProtoReflect.Descriptor instead.
 func (*UpdateStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{222}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *UpdateStart) GetUpdate() *Update {
@@ -21887,7 +22811,7 @@ type UpdateAdvance struct {
 
 func (x *UpdateAdvance) Reset() {
 	*x = UpdateAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21899,7 +22823,7 @@ func (x *UpdateAdvance) String() string {
 func (*UpdateAdvance) ProtoMessage() {}
 
 func (x *UpdateAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21912,7 +22836,7 @@ func (x *UpdateAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAdvance.ProtoReflect.Descriptor instead.
 func (*UpdateAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{223}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *UpdateAdvance) GetId() uint64 {
@@ -21950,7 +22874,7 @@ type UpdateEnd struct {
 
 func (x *UpdateEnd) Reset() {
 	*x = UpdateEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21962,7 +22886,7 @@ func (x *UpdateEnd) String() string {
 func (*UpdateEnd) ProtoMessage() {}
 
 func (x *UpdateEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21975,7 +22899,7 @@ func (x *UpdateEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateEnd.ProtoReflect.Descriptor instead.
 func (*UpdateEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{224}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *UpdateEnd) GetId() uint64 {
@@ -22023,7 +22947,7 @@ type UpdateResume struct {
 
 func (x *UpdateResume) Reset() {
 	*x = UpdateResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22035,7 +22959,7 @@ func (x *UpdateResume) String() string {
 func (*UpdateResume) ProtoMessage() {}
 
 func (x *UpdateResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22048,7 +22972,7 @@ func (x *UpdateResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateResume.ProtoReflect.Descriptor instead.
 func (*UpdateResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{225}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *UpdateResume) GetSkip() bool {
@@ -22071,7 +22995,7 @@ type UpdateBegun struct {
 
 func (x *UpdateBegun) Reset() {
 	*x = UpdateBegun{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22083,7 +23007,7 @@ func (x *UpdateBegun) String() string {
 func (*UpdateBegun) ProtoMessage() {}
 
 func (x *UpdateBegun) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22096,7 +23020,7 @@ func (x *UpdateBegun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateBegun.ProtoReflect.Descriptor instead.
 func (*UpdateBegun) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{226}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *UpdateBegun) GetId() uint64 {
@@ -22143,7 +23067,7 @@ type UpdateRan struct {
 
 func (x *UpdateRan) Reset() {
 	*x = UpdateRan{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22155,7 +23079,7 @@ func (x *UpdateRan) String() string {
 func (*UpdateRan) ProtoMessage() {}
 
 func (x *UpdateRan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22168,7 +23092,7 @@ func (x *UpdateRan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRan.ProtoReflect.Descriptor instead.
 func (*UpdateRan) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{227}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *UpdateRan) GetId() uint64 {
@@ -22230,7 +23154,7 @@ type RoomReport struct {
 
 func (x *RoomReport) Reset() {
 	*x = RoomReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22242,7 +23166,7 @@ func (x *RoomReport) String() string {
 func (*RoomReport) ProtoMessage() {}
 
 func (x *RoomReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22255,7 +23179,7 @@ func (x *RoomReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomReport.ProtoReflect.Descriptor instead.
 func (*RoomReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{228}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *RoomReport) GetShortages() []*Shortage {
@@ -22276,7 +23200,7 @@ type GroupRemove struct {
 
 func (x *GroupRemove) Reset() {
 	*x = GroupRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22288,7 +23212,7 @@ func (x *GroupRemove) String() string {
 func (*GroupRemove) ProtoMessage() {}
 
 func (x *GroupRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22301,7 +23225,7 @@ func (x *GroupRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupRemove.ProtoReflect.Descriptor instead.
 func (*GroupRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{229}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *GroupRemove) GetName() string {
@@ -22339,7 +23263,7 @@ type GroupDesire struct {
 
 func (x *GroupDesire) Reset() {
 	*x = GroupDesire{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22351,7 +23275,7 @@ func (x *GroupDesire) String() string {
 func (*GroupDesire) ProtoMessage() {}
 
 func (x *GroupDesire) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22364,7 +23288,7 @@ func (x *GroupDesire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDesire.ProtoReflect.Descriptor instead.
 func (*GroupDesire) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{230}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *GroupDesire) GetName() string {
@@ -22422,7 +23346,7 @@ type GroupAssign struct {
 
 func (x *GroupAssign) Reset() {
 	*x = GroupAssign{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22434,7 +23358,7 @@ func (x *GroupAssign) String() string {
 func (*GroupAssign) ProtoMessage() {}
 
 func (x *GroupAssign) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22447,7 +23371,7 @@ func (x *GroupAssign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAssign.ProtoReflect.Descriptor instead.
 func (*GroupAssign) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{231}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *GroupAssign) GetName() string {
@@ -22498,7 +23422,7 @@ type GroupReport struct {
 
 func (x *GroupReport) Reset() {
 	*x = GroupReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22510,7 +23434,7 @@ func (x *GroupReport) String() string {
 func (*GroupReport) ProtoMessage() {}
 
 func (x *GroupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22523,7 +23447,7 @@ func (x *GroupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReport.ProtoReflect.Descriptor instead.
 func (*GroupReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{232}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *GroupReport) GetName() string {
@@ -22572,7 +23496,7 @@ type GroupSave struct {
 
 func (x *GroupSave) Reset() {
 	*x = GroupSave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22584,7 +23508,7 @@ func (x *GroupSave) String() string {
 func (*GroupSave) ProtoMessage() {}
 
 func (x *GroupSave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22597,7 +23521,7 @@ func (x *GroupSave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSave.ProtoReflect.Descriptor instead.
 func (*GroupSave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{233}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *GroupSave) GetName() string {
@@ -22631,7 +23555,7 @@ type GroupSaved struct {
 
 func (x *GroupSaved) Reset() {
 	*x = GroupSaved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22643,7 +23567,7 @@ func (x *GroupSaved) String() string {
 func (*GroupSaved) ProtoMessage() {}
 
 func (x *GroupSaved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22656,7 +23580,7 @@ func (x *GroupSaved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSaved.ProtoReflect.Descriptor instead.
 func (*GroupSaved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{234}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *GroupSaved) GetName() string {
@@ -22721,7 +23645,7 @@ type GroupSaveEnd struct {
 
 func (x *GroupSaveEnd) Reset() {
 	*x = GroupSaveEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22733,7 +23657,7 @@ func (x *GroupSaveEnd) String() string {
 func (*GroupSaveEnd) ProtoMessage() {}
 
 func (x *GroupSaveEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22746,7 +23670,7 @@ func (x *GroupSaveEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSaveEnd.ProtoReflect.Descriptor instead.
 func (*GroupSaveEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{235}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *GroupSaveEnd) GetName() string {
@@ -22792,7 +23716,7 @@ type GroupResume struct {
 
 func (x *GroupResume) Reset() {
 	*x = GroupResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22804,7 +23728,7 @@ func (x *GroupResume) String() string {
 func (*GroupResume) ProtoMessage() {}
 
 func (x *GroupResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22817,7 +23741,7 @@ func (x *GroupResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupResume.ProtoReflect.Descriptor instead.
 func (*GroupResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{236}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *GroupResume) GetName() string {
@@ -22865,7 +23789,7 @@ type GroupDiscard struct {
 
 func (x *GroupDiscard) Reset() {
 	*x = GroupDiscard{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22877,7 +23801,7 @@ func (x *GroupDiscard) String() string {
 func (*GroupDiscard) ProtoMessage() {}
 
 func (x *GroupDiscard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22890,7 +23814,7 @@ func (x *GroupDiscard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDiscard.ProtoReflect.Descriptor instead.
 func (*GroupDiscard) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{237}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *GroupDiscard) GetName() string {
@@ -22912,7 +23836,7 @@ type CheckpointCreate struct {
 
 func (x *CheckpointCreate) Reset() {
 	*x = CheckpointCreate{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22924,7 +23848,7 @@ func (x *CheckpointCreate) String() string {
 func (*CheckpointCreate) ProtoMessage() {}
 
 func (x *CheckpointCreate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22937,7 +23861,7 @@ func (x *CheckpointCreate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointCreate.ProtoReflect.Descriptor instead.
 func (*CheckpointCreate) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{238}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *CheckpointCreate) GetGroup() string {
@@ -22982,7 +23906,7 @@ type CheckpointRevert struct {
 
 func (x *CheckpointRevert) Reset() {
 	*x = CheckpointRevert{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22994,7 +23918,7 @@ func (x *CheckpointRevert) String() string {
 func (*CheckpointRevert) ProtoMessage() {}
 
 func (x *CheckpointRevert) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23007,7 +23931,7 @@ func (x *CheckpointRevert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevert.ProtoReflect.Descriptor instead.
 func (*CheckpointRevert) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{239}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *CheckpointRevert) GetGroup() string {
@@ -23055,7 +23979,7 @@ type CheckpointDelete struct {
 
 func (x *CheckpointDelete) Reset() {
 	*x = CheckpointDelete{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23067,7 +23991,7 @@ func (x *CheckpointDelete) String() string {
 func (*CheckpointDelete) ProtoMessage() {}
 
 func (x *CheckpointDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23080,7 +24004,7 @@ func (x *CheckpointDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDelete.ProtoReflect.Descriptor instead.
 func (*CheckpointDelete) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{240}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *CheckpointDelete) GetGroup() string {
@@ -23109,7 +24033,7 @@ type CheckpointsBegin struct {
 
 func (x *CheckpointsBegin) Reset() {
 	*x = CheckpointsBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23121,7 +24045,7 @@ func (x *CheckpointsBegin) String() string {
 func (*CheckpointsBegin) ProtoMessage() {}
 
 func (x *CheckpointsBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23134,7 +24058,7 @@ func (x *CheckpointsBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsBegin.ProtoReflect.Descriptor instead.
 func (*CheckpointsBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{241}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *CheckpointsBegin) GetGroup() string {
@@ -23169,7 +24093,7 @@ type CheckpointsStep struct {
 
 func (x *CheckpointsStep) Reset() {
 	*x = CheckpointsStep{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23181,7 +24105,7 @@ func (x *CheckpointsStep) String() string {
 func (*CheckpointsStep) ProtoMessage() {}
 
 func (x *CheckpointsStep) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23194,7 +24118,7 @@ func (x *CheckpointsStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsStep.ProtoReflect.Descriptor instead.
 func (*CheckpointsStep) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{242}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *CheckpointsStep) GetGroup() string {
@@ -23293,7 +24217,7 @@ type LayerMade struct {
 
 func (x *LayerMade) Reset() {
 	*x = LayerMade{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23305,7 +24229,7 @@ func (x *LayerMade) String() string {
 func (*LayerMade) ProtoMessage() {}
 
 func (x *LayerMade) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23318,7 +24242,7 @@ func (x *LayerMade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayerMade.ProtoReflect.Descriptor instead.
 func (*LayerMade) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{243}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *LayerMade) GetRequest() uint64 {
@@ -23347,7 +24271,7 @@ type CheckpointTaken struct {
 
 func (x *CheckpointTaken) Reset() {
 	*x = CheckpointTaken{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23359,7 +24283,7 @@ func (x *CheckpointTaken) String() string {
 func (*CheckpointTaken) ProtoMessage() {}
 
 func (x *CheckpointTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23372,7 +24296,7 @@ func (x *CheckpointTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointTaken.ProtoReflect.Descriptor instead.
 func (*CheckpointTaken) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{244}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *CheckpointTaken) GetId() uint64 {
@@ -23413,7 +24337,7 @@ type CheckpointsEnd struct {
 
 func (x *CheckpointsEnd) Reset() {
 	*x = CheckpointsEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23425,7 +24349,7 @@ func (x *CheckpointsEnd) String() string {
 func (*CheckpointsEnd) ProtoMessage() {}
 
 func (x *CheckpointsEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23438,7 +24362,7 @@ func (x *CheckpointsEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsEnd.ProtoReflect.Descriptor instead.
 func (*CheckpointsEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{245}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *CheckpointsEnd) GetGroup() string {
@@ -23502,7 +24426,7 @@ type CheckpointsAdopt struct {
 
 func (x *CheckpointsAdopt) Reset() {
 	*x = CheckpointsAdopt{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23514,7 +24438,7 @@ func (x *CheckpointsAdopt) String() string {
 func (*CheckpointsAdopt) ProtoMessage() {}
 
 func (x *CheckpointsAdopt) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23527,7 +24451,7 @@ func (x *CheckpointsAdopt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsAdopt.ProtoReflect.Descriptor instead.
 func (*CheckpointsAdopt) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{246}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *CheckpointsAdopt) GetGroup() string {
@@ -23557,7 +24481,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23569,7 +24493,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23582,7 +24506,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{247}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *Fill) GetId() uint64 {
@@ -23627,7 +24551,7 @@ type FillSource struct {
 
 func (x *FillSource) Reset() {
 	*x = FillSource{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23639,7 +24563,7 @@ func (x *FillSource) String() string {
 func (*FillSource) ProtoMessage() {}
 
 func (x *FillSource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23652,7 +24576,7 @@ func (x *FillSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillSource.ProtoReflect.Descriptor instead.
 func (*FillSource) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{248}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *FillSource) GetTarget() string {
@@ -23702,7 +24626,7 @@ type ImportSource struct {
 
 func (x *ImportSource) Reset() {
 	*x = ImportSource{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23714,7 +24638,7 @@ func (x *ImportSource) String() string {
 func (*ImportSource) ProtoMessage() {}
 
 func (x *ImportSource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23727,7 +24651,7 @@ func (x *ImportSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSource.ProtoReflect.Descriptor instead.
 func (*ImportSource) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{249}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *ImportSource) GetNode() uint64 {
@@ -23766,7 +24690,7 @@ type ImportImage struct {
 
 func (x *ImportImage) Reset() {
 	*x = ImportImage{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23778,7 +24702,7 @@ func (x *ImportImage) String() string {
 func (*ImportImage) ProtoMessage() {}
 
 func (x *ImportImage) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23791,7 +24715,7 @@ func (x *ImportImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportImage.ProtoReflect.Descriptor instead.
 func (*ImportImage) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{250}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *ImportImage) GetPath() string {
@@ -23858,7 +24782,7 @@ type FillProgress struct {
 
 func (x *FillProgress) Reset() {
 	*x = FillProgress{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23870,7 +24794,7 @@ func (x *FillProgress) String() string {
 func (*FillProgress) ProtoMessage() {}
 
 func (x *FillProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23883,7 +24807,7 @@ func (x *FillProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillProgress.ProtoReflect.Descriptor instead.
 func (*FillProgress) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{251}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *FillProgress) GetPosition() int64 {
@@ -23948,7 +24872,7 @@ type FillReport struct {
 
 func (x *FillReport) Reset() {
 	*x = FillReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23960,7 +24884,7 @@ func (x *FillReport) String() string {
 func (*FillReport) ProtoMessage() {}
 
 func (x *FillReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23973,7 +24897,7 @@ func (x *FillReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillReport.ProtoReflect.Descriptor instead.
 func (*FillReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{252}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *FillReport) GetGroup() string {
@@ -24016,7 +24940,7 @@ type CheckpointsWarn struct {
 
 func (x *CheckpointsWarn) Reset() {
 	*x = CheckpointsWarn{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24028,7 +24952,7 @@ func (x *CheckpointsWarn) String() string {
 func (*CheckpointsWarn) ProtoMessage() {}
 
 func (x *CheckpointsWarn) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24041,7 +24965,7 @@ func (x *CheckpointsWarn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsWarn.ProtoReflect.Descriptor instead.
 func (*CheckpointsWarn) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{253}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *CheckpointsWarn) GetGroup() string {
@@ -24076,7 +25000,7 @@ type GroupRename struct {
 
 func (x *GroupRename) Reset() {
 	*x = GroupRename{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24088,7 +25012,7 @@ func (x *GroupRename) String() string {
 func (*GroupRename) ProtoMessage() {}
 
 func (x *GroupRename) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24101,7 +25025,7 @@ func (x *GroupRename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupRename.ProtoReflect.Descriptor instead.
 func (*GroupRename) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{254}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *GroupRename) GetName() string {
@@ -24131,7 +25055,7 @@ type GroupMove struct {
 
 func (x *GroupMove) Reset() {
 	*x = GroupMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24143,7 +25067,7 @@ func (x *GroupMove) String() string {
 func (*GroupMove) ProtoMessage() {}
 
 func (x *GroupMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24156,7 +25080,7 @@ func (x *GroupMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMove.ProtoReflect.Descriptor instead.
 func (*GroupMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{255}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *GroupMove) GetName() string {
@@ -24204,7 +25128,7 @@ type MigrationStart struct {
 
 func (x *MigrationStart) Reset() {
 	*x = MigrationStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24216,7 +25140,7 @@ func (x *MigrationStart) String() string {
 func (*MigrationStart) ProtoMessage() {}
 
 func (x *MigrationStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24229,7 +25153,7 @@ func (x *MigrationStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationStart.ProtoReflect.Descriptor instead.
 func (*MigrationStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{256}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *MigrationStart) GetGroup() string {
@@ -24306,7 +25230,7 @@ type MigrationBegin struct {
 
 func (x *MigrationBegin) Reset() {
 	*x = MigrationBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24318,7 +25242,7 @@ func (x *MigrationBegin) String() string {
 func (*MigrationBegin) ProtoMessage() {}
 
 func (x *MigrationBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24331,7 +25255,7 @@ func (x *MigrationBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationBegin.ProtoReflect.Descriptor instead.
 func (*MigrationBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{257}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *MigrationBegin) GetGroup() string {
@@ -24357,7 +25281,7 @@ type MigrationSet struct {
 
 func (x *MigrationSet) Reset() {
 	*x = MigrationSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24369,7 +25293,7 @@ func (x *MigrationSet) String() string {
 func (*MigrationSet) ProtoMessage() {}
 
 func (x *MigrationSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24382,7 +25306,7 @@ func (x *MigrationSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSet.ProtoReflect.Descriptor instead.
 func (*MigrationSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{258}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *MigrationSet) GetSettings() *MigrationSettings {
@@ -24403,7 +25327,7 @@ type StorageMoveStart struct {
 
 func (x *StorageMoveStart) Reset() {
 	*x = StorageMoveStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24415,7 +25339,7 @@ func (x *StorageMoveStart) String() string {
 func (*StorageMoveStart) ProtoMessage() {}
 
 func (x *StorageMoveStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24428,7 +25352,7 @@ func (x *StorageMoveStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveStart.ProtoReflect.Descriptor instead.
 func (*StorageMoveStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{259}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *StorageMoveStart) GetGroup() string {
@@ -24464,7 +25388,7 @@ type StorageMoveBegin struct {
 
 func (x *StorageMoveBegin) Reset() {
 	*x = StorageMoveBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24476,7 +25400,7 @@ func (x *StorageMoveBegin) String() string {
 func (*StorageMoveBegin) ProtoMessage() {}
 
 func (x *StorageMoveBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24489,7 +25413,7 @@ func (x *StorageMoveBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveBegin.ProtoReflect.Descriptor instead.
 func (*StorageMoveBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{260}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *StorageMoveBegin) GetGroup() string {
@@ -24531,7 +25455,7 @@ type StorageMoveSwitch struct {
 
 func (x *StorageMoveSwitch) Reset() {
 	*x = StorageMoveSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24543,7 +25467,7 @@ func (x *StorageMoveSwitch) String() string {
 func (*StorageMoveSwitch) ProtoMessage() {}
 
 func (x *StorageMoveSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24556,7 +25480,7 @@ func (x *StorageMoveSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveSwitch.ProtoReflect.Descriptor instead.
 func (*StorageMoveSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{261}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *StorageMoveSwitch) GetGroup() string {
@@ -24592,7 +25516,7 @@ type StorageMoveFail struct {
 
 func (x *StorageMoveFail) Reset() {
 	*x = StorageMoveFail{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24604,7 +25528,7 @@ func (x *StorageMoveFail) String() string {
 func (*StorageMoveFail) ProtoMessage() {}
 
 func (x *StorageMoveFail) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24617,7 +25541,7 @@ func (x *StorageMoveFail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveFail.ProtoReflect.Descriptor instead.
 func (*StorageMoveFail) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{262}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *StorageMoveFail) GetGroup() string {
@@ -24659,7 +25583,7 @@ type StorageMoveEnd struct {
 
 func (x *StorageMoveEnd) Reset() {
 	*x = StorageMoveEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24671,7 +25595,7 @@ func (x *StorageMoveEnd) String() string {
 func (*StorageMoveEnd) ProtoMessage() {}
 
 func (x *StorageMoveEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24684,7 +25608,7 @@ func (x *StorageMoveEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveEnd.ProtoReflect.Descriptor instead.
 func (*StorageMoveEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{263}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *StorageMoveEnd) GetGroup() string {
@@ -24719,7 +25643,7 @@ type MigrationSwitch struct {
 
 func (x *MigrationSwitch) Reset() {
 	*x = MigrationSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24731,7 +25655,7 @@ func (x *MigrationSwitch) String() string {
 func (*MigrationSwitch) ProtoMessage() {}
 
 func (x *MigrationSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24744,7 +25668,7 @@ func (x *MigrationSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSwitch.ProtoReflect.Descriptor instead.
 func (*MigrationSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{264}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *MigrationSwitch) GetGroup() string {
@@ -24781,7 +25705,7 @@ type MigrationEnd struct {
 
 func (x *MigrationEnd) Reset() {
 	*x = MigrationEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24793,7 +25717,7 @@ func (x *MigrationEnd) String() string {
 func (*MigrationEnd) ProtoMessage() {}
 
 func (x *MigrationEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24806,7 +25730,7 @@ func (x *MigrationEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationEnd.ProtoReflect.Descriptor instead.
 func (*MigrationEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{265}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *MigrationEnd) GetGroup() string {
@@ -24855,7 +25779,7 @@ type MigrationCancel struct {
 
 func (x *MigrationCancel) Reset() {
 	*x = MigrationCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24867,7 +25791,7 @@ func (x *MigrationCancel) String() string {
 func (*MigrationCancel) ProtoMessage() {}
 
 func (x *MigrationCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24880,7 +25804,7 @@ func (x *MigrationCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancel.ProtoReflect.Descriptor instead.
 func (*MigrationCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{266}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *MigrationCancel) GetGroup() string {
@@ -24917,7 +25841,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24929,7 +25853,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24942,7 +25866,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{267}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *Note) GetLevel() string {
@@ -24993,7 +25917,7 @@ type NetworkSet struct {
 
 func (x *NetworkSet) Reset() {
 	*x = NetworkSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25005,7 +25929,7 @@ func (x *NetworkSet) String() string {
 func (*NetworkSet) ProtoMessage() {}
 
 func (x *NetworkSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25018,7 +25942,7 @@ func (x *NetworkSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSet.ProtoReflect.Descriptor instead.
 func (*NetworkSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{268}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *NetworkSet) GetNetwork() string {
@@ -25065,7 +25989,7 @@ type MigrationOrder struct {
 
 func (x *MigrationOrder) Reset() {
 	*x = MigrationOrder{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25077,7 +26001,7 @@ func (x *MigrationOrder) String() string {
 func (*MigrationOrder) ProtoMessage() {}
 
 func (x *MigrationOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25090,7 +26014,7 @@ func (x *MigrationOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOrder.ProtoReflect.Descriptor instead.
 func (*MigrationOrder) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{269}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *MigrationOrder) GetOrder() uint32 {
@@ -25111,7 +26035,7 @@ type PathsReport struct {
 
 func (x *PathsReport) Reset() {
 	*x = PathsReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25123,7 +26047,7 @@ func (x *PathsReport) String() string {
 func (*PathsReport) ProtoMessage() {}
 
 func (x *PathsReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25136,7 +26060,7 @@ func (x *PathsReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathsReport.ProtoReflect.Descriptor instead.
 func (*PathsReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{270}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *PathsReport) GetNode() uint64 {
@@ -25172,7 +26096,7 @@ type ClusterSet struct {
 
 func (x *ClusterSet) Reset() {
 	*x = ClusterSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[271]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25184,7 +26108,7 @@ func (x *ClusterSet) String() string {
 func (*ClusterSet) ProtoMessage() {}
 
 func (x *ClusterSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[271]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25197,7 +26121,7 @@ func (x *ClusterSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSet.ProtoReflect.Descriptor instead.
 func (*ClusterSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{271}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *ClusterSet) GetAddress() string {
@@ -25238,7 +26162,7 @@ type ProfileReport struct {
 
 func (x *ProfileReport) Reset() {
 	*x = ProfileReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[272]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25250,7 +26174,7 @@ func (x *ProfileReport) String() string {
 func (*ProfileReport) ProtoMessage() {}
 
 func (x *ProfileReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[272]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25263,7 +26187,7 @@ func (x *ProfileReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileReport.ProtoReflect.Descriptor instead.
 func (*ProfileReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{272}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *ProfileReport) GetNode() uint64 {
@@ -25294,7 +26218,7 @@ type VirtualNetworkSet struct {
 
 func (x *VirtualNetworkSet) Reset() {
 	*x = VirtualNetworkSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[273]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25306,7 +26230,7 @@ func (x *VirtualNetworkSet) String() string {
 func (*VirtualNetworkSet) ProtoMessage() {}
 
 func (x *VirtualNetworkSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[273]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25319,7 +26243,7 @@ func (x *VirtualNetworkSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSet.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{273}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *VirtualNetworkSet) GetName() string {
@@ -25373,7 +26297,7 @@ type VlanList struct {
 
 func (x *VlanList) Reset() {
 	*x = VlanList{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[274]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25385,7 +26309,7 @@ func (x *VlanList) String() string {
 func (*VlanList) ProtoMessage() {}
 
 func (x *VlanList) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[274]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25398,7 +26322,7 @@ func (x *VlanList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VlanList.ProtoReflect.Descriptor instead.
 func (*VlanList) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{274}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *VlanList) GetIds() []uint32 {
@@ -25424,7 +26348,7 @@ type KnownDirectory struct {
 
 func (x *KnownDirectory) Reset() {
 	*x = KnownDirectory{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[275]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25436,7 +26360,7 @@ func (x *KnownDirectory) String() string {
 func (*KnownDirectory) ProtoMessage() {}
 
 func (x *KnownDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[275]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25449,7 +26373,7 @@ func (x *KnownDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownDirectory.ProtoReflect.Descriptor instead.
 func (*KnownDirectory) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{275}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *KnownDirectory) GetNode() string {
@@ -25505,7 +26429,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[276]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25517,7 +26441,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[276]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25530,7 +26454,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{276}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *NodeDisk) GetNode() uint64 {
@@ -25556,7 +26480,7 @@ type VirtualNetworkRemove struct {
 
 func (x *VirtualNetworkRemove) Reset() {
 	*x = VirtualNetworkRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[277]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25568,7 +26492,7 @@ func (x *VirtualNetworkRemove) String() string {
 func (*VirtualNetworkRemove) ProtoMessage() {}
 
 func (x *VirtualNetworkRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[277]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25581,7 +26505,7 @@ func (x *VirtualNetworkRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemove.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{277}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *VirtualNetworkRemove) GetName() string {
@@ -25604,7 +26528,7 @@ type NodeDrain struct {
 
 func (x *NodeDrain) Reset() {
 	*x = NodeDrain{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[278]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25616,7 +26540,7 @@ func (x *NodeDrain) String() string {
 func (*NodeDrain) ProtoMessage() {}
 
 func (x *NodeDrain) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[278]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25629,7 +26553,7 @@ func (x *NodeDrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrain.ProtoReflect.Descriptor instead.
 func (*NodeDrain) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{278}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *NodeDrain) GetNode() uint64 {
@@ -25672,7 +26596,7 @@ type NodeDrained struct {
 
 func (x *NodeDrained) Reset() {
 	*x = NodeDrained{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[279]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25684,7 +26608,7 @@ func (x *NodeDrained) String() string {
 func (*NodeDrained) ProtoMessage() {}
 
 func (x *NodeDrained) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[279]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25697,7 +26621,7 @@ func (x *NodeDrained) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrained.ProtoReflect.Descriptor instead.
 func (*NodeDrained) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{279}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *NodeDrained) GetNode() uint64 {
@@ -25725,7 +26649,7 @@ type NodeResume struct {
 
 func (x *NodeResume) Reset() {
 	*x = NodeResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[280]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25737,7 +26661,7 @@ func (x *NodeResume) String() string {
 func (*NodeResume) ProtoMessage() {}
 
 func (x *NodeResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[280]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25750,7 +26674,7 @@ func (x *NodeResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeResume.ProtoReflect.Descriptor instead.
 func (*NodeResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{280}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *NodeResume) GetNode() uint64 {
@@ -25781,7 +26705,7 @@ type DrainHold struct {
 
 func (x *DrainHold) Reset() {
 	*x = DrainHold{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[281]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25793,7 +26717,7 @@ func (x *DrainHold) String() string {
 func (*DrainHold) ProtoMessage() {}
 
 func (x *DrainHold) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[281]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25806,7 +26730,7 @@ func (x *DrainHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainHold.ProtoReflect.Descriptor instead.
 func (*DrainHold) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{281}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *DrainHold) GetNode() uint64 {
@@ -25849,7 +26773,7 @@ type DrainWaits struct {
 
 func (x *DrainWaits) Reset() {
 	*x = DrainWaits{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25861,7 +26785,7 @@ func (x *DrainWaits) String() string {
 func (*DrainWaits) ProtoMessage() {}
 
 func (x *DrainWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25874,7 +26798,7 @@ func (x *DrainWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWaits.ProtoReflect.Descriptor instead.
 func (*DrainWaits) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{282}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *DrainWaits) GetNode() uint64 {
@@ -25909,7 +26833,7 @@ type NodeReturned struct {
 
 func (x *NodeReturned) Reset() {
 	*x = NodeReturned{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[283]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25921,7 +26845,7 @@ func (x *NodeReturned) String() string {
 func (*NodeReturned) ProtoMessage() {}
 
 func (x *NodeReturned) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[283]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25934,7 +26858,7 @@ func (x *NodeReturned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReturned.ProtoReflect.Descriptor instead.
 func (*NodeReturned) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{283}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *NodeReturned) GetNode() uint64 {
@@ -25962,7 +26886,7 @@ type Disarm struct {
 
 func (x *Disarm) Reset() {
 	*x = Disarm{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[284]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25974,7 +26898,7 @@ func (x *Disarm) String() string {
 func (*Disarm) ProtoMessage() {}
 
 func (x *Disarm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[284]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25987,7 +26911,7 @@ func (x *Disarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disarm.ProtoReflect.Descriptor instead.
 func (*Disarm) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{284}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *Disarm) GetForMs() int64 {
@@ -26015,7 +26939,7 @@ type DisarmLeft struct {
 
 func (x *DisarmLeft) Reset() {
 	*x = DisarmLeft{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[285]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26027,7 +26951,7 @@ func (x *DisarmLeft) String() string {
 func (*DisarmLeft) ProtoMessage() {}
 
 func (x *DisarmLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[285]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26040,7 +26964,7 @@ func (x *DisarmLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmLeft.ProtoReflect.Descriptor instead.
 func (*DisarmLeft) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{285}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *DisarmLeft) GetId() uint64 {
@@ -26067,7 +26991,7 @@ type Arm struct {
 
 func (x *Arm) Reset() {
 	*x = Arm{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[286]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26079,7 +27003,7 @@ func (x *Arm) String() string {
 func (*Arm) ProtoMessage() {}
 
 func (x *Arm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[286]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26092,7 +27016,7 @@ func (x *Arm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Arm.ProtoReflect.Descriptor instead.
 func (*Arm) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{286}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *Arm) GetId() uint64 {
@@ -26115,7 +27039,7 @@ type NodeHeld struct {
 
 func (x *NodeHeld) Reset() {
 	*x = NodeHeld{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[287]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26127,7 +27051,7 @@ func (x *NodeHeld) String() string {
 func (*NodeHeld) ProtoMessage() {}
 
 func (x *NodeHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[287]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26140,7 +27064,7 @@ func (x *NodeHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeHeld.ProtoReflect.Descriptor instead.
 func (*NodeHeld) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{287}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *NodeHeld) GetNode() uint64 {
@@ -26181,7 +27105,7 @@ type TrashSet struct {
 
 func (x *TrashSet) Reset() {
 	*x = TrashSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[288]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26193,7 +27117,7 @@ func (x *TrashSet) String() string {
 func (*TrashSet) ProtoMessage() {}
 
 func (x *TrashSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[288]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26206,7 +27130,7 @@ func (x *TrashSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSet.ProtoReflect.Descriptor instead.
 func (*TrashSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{288}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *TrashSet) GetKeepMs() int64 {
@@ -26227,7 +27151,7 @@ type MachineIdentity struct {
 
 func (x *MachineIdentity) Reset() {
 	*x = MachineIdentity{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[289]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26239,7 +27163,7 @@ func (x *MachineIdentity) String() string {
 func (*MachineIdentity) ProtoMessage() {}
 
 func (x *MachineIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[289]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26252,7 +27176,7 @@ func (x *MachineIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineIdentity.ProtoReflect.Descriptor instead.
 func (*MachineIdentity) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{289}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{300}
 }
 
 func (x *MachineIdentity) GetUuid() string {
@@ -26282,7 +27206,7 @@ type GroupIdentify struct {
 
 func (x *GroupIdentify) Reset() {
 	*x = GroupIdentify{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[290]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26294,7 +27218,7 @@ func (x *GroupIdentify) String() string {
 func (*GroupIdentify) ProtoMessage() {}
 
 func (x *GroupIdentify) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[290]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26307,7 +27231,7 @@ func (x *GroupIdentify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupIdentify.ProtoReflect.Descriptor instead.
 func (*GroupIdentify) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{290}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *GroupIdentify) GetName() string {
@@ -26344,7 +27268,7 @@ type GroupVolumes struct {
 
 func (x *GroupVolumes) Reset() {
 	*x = GroupVolumes{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[291]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26356,7 +27280,7 @@ func (x *GroupVolumes) String() string {
 func (*GroupVolumes) ProtoMessage() {}
 
 func (x *GroupVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[291]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26369,7 +27293,7 @@ func (x *GroupVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupVolumes.ProtoReflect.Descriptor instead.
 func (*GroupVolumes) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{291}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *GroupVolumes) GetName() string {
@@ -26414,7 +27338,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[292]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26426,7 +27350,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[292]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26439,7 +27363,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{292}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{303}
 }
 
 func (x *Quota) GetTag() string {
@@ -26486,7 +27410,7 @@ type QuotaRemove struct {
 
 func (x *QuotaRemove) Reset() {
 	*x = QuotaRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[293]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26498,7 +27422,7 @@ func (x *QuotaRemove) String() string {
 func (*QuotaRemove) ProtoMessage() {}
 
 func (x *QuotaRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[293]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26511,7 +27435,7 @@ func (x *QuotaRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaRemove.ProtoReflect.Descriptor instead.
 func (*QuotaRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{293}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *QuotaRemove) GetTag() string {
@@ -26539,7 +27463,7 @@ type QuotaReservation struct {
 
 func (x *QuotaReservation) Reset() {
 	*x = QuotaReservation{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[294]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26551,7 +27475,7 @@ func (x *QuotaReservation) String() string {
 func (*QuotaReservation) ProtoMessage() {}
 
 func (x *QuotaReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[294]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26564,7 +27488,7 @@ func (x *QuotaReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaReservation.ProtoReflect.Descriptor instead.
 func (*QuotaReservation) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{294}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *QuotaReservation) GetToken() uint64 {
@@ -26632,7 +27556,7 @@ type QuotaRelease struct {
 
 func (x *QuotaRelease) Reset() {
 	*x = QuotaRelease{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[295]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26644,7 +27568,7 @@ func (x *QuotaRelease) String() string {
 func (*QuotaRelease) ProtoMessage() {}
 
 func (x *QuotaRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[295]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26657,7 +27581,7 @@ func (x *QuotaRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaRelease.ProtoReflect.Descriptor instead.
 func (*QuotaRelease) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{295}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{306}
 }
 
 func (x *QuotaRelease) GetTokens() []uint64 {
@@ -26679,7 +27603,7 @@ type GroupFiles struct {
 
 func (x *GroupFiles) Reset() {
 	*x = GroupFiles{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[296]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26691,7 +27615,7 @@ func (x *GroupFiles) String() string {
 func (*GroupFiles) ProtoMessage() {}
 
 func (x *GroupFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[296]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26704,7 +27628,7 @@ func (x *GroupFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFiles.ProtoReflect.Descriptor instead.
 func (*GroupFiles) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{296}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{307}
 }
 
 func (x *GroupFiles) GetName() string {
@@ -26819,7 +27743,7 @@ var File_cluster_clusterpb_cluster_proto protoreflect.FileDescriptor
 
 const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\x1a\x1cinternal/fieldpb/field.proto\x1a(internal/message/messagepb/message.proto\"\xac\x1f\n" +
+	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\x1a\x1cinternal/fieldpb/field.proto\x1a(internal/message/messagepb/message.proto\"\x84 \n" +
 	"\x05State\x125\n" +
 	"\acluster\x18\x01 \x01(\v2\x1b.quorate.cluster.v1.ClusterR\acluster\x12:\n" +
 	"\x05nodes\x18\x02 \x03(\v2$.quorate.cluster.v1.State.NodesEntryR\x05nodes\x122\n" +
@@ -26875,7 +27799,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x0esign_in_policy\x18\xb4\x10 \x01(\v2 .quorate.cluster.v1.SignInPolicyB\x04\x88\xb5\x18\x11R\fsignInPolicy\x12J\n" +
 	"\bsessions\x18\xb5\x10 \x03(\v2'.quorate.cluster.v1.State.SessionsEntryB\x04\x88\xb5\x18\x11R\bsessions\x12F\n" +
 	"\vconsole_key\x18\xb6\x10 \x01(\v2\x1e.quorate.cluster.v1.ConsoleKeyB\x04\x88\xb5\x18\x11R\n" +
-	"consoleKey\x12\"\n" +
+	"consoleKey\x12V\n" +
+	"\x10acknowledgements\x18\xc0\x11 \x03(\v2#.quorate.cluster.v1.AcknowledgementB\x04\x88\xb5\x18\x11R\x10acknowledgements\x12\"\n" +
 	"\fnext_control\x18\xa4\r \x01(\x04R\vnextControl\x1aR\n" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
@@ -27108,7 +28033,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x16\n" +
 	"\x06stored\x18\x03 \x01(\x03R\x06stored\x12\x12\n" +
 	"\x04full\x18\x04 \x01(\bR\x04full\x12\x12\n" +
-	"\x04note\x18\x05 \x01(\tR\x04note\"\xf3\x02\n" +
+	"\x04note\x18\x05 \x01(\tR\x04note\"\xbc\x03\n" +
 	"\x04Peer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1d\n" +
@@ -27122,7 +28047,9 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\fcoded_silent\x18\xc1\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedSilent\x12\x1b\n" +
 	"\tsilent_ms\x18\n" +
 	" \x01(\x03R\bsilentMs\x12)\n" +
-	"\rmachine_types\x18\v \x03(\tB\x04\x88\xb5\x18\x11R\fmachineTypes\"s\n" +
+	"\rmachine_types\x18\v \x03(\tB\x04\x88\xb5\x18\x11R\fmachineTypes\x123\n" +
+	"\x0fchecks_replicas\x18\xc0\x11 \x01(\bB\x04\x88\xb5\x18\x11H\x00R\x0echecksReplicas\x88\x01\x01B\x12\n" +
+	"\x10_checks_replicas\"s\n" +
 	"\n" +
 	"Invitation\x12,\n" +
 	"\x04peer\x18\x01 \x01(\v2\x18.quorate.cluster.v1.PeerR\x04peer\x12\x1c\n" +
@@ -27131,7 +28058,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05Alive\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
-	"\aoutages\x18\x03 \x01(\x04R\aoutages\"\xa8\x05\n" +
+	"\aoutages\x18\x03 \x01(\x04R\aoutages\"\xe7\x05\n" +
 	"\aReplica\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x12\n" +
 	"\x04peer\x18\x02 \x01(\tR\x04peer\x123\n" +
@@ -27158,7 +28085,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\flocal_newest\x18\x12 \x01(\bR\vlocalNewest\x12\x1c\n" +
 	"\tabandoned\x18\x13 \x01(\bR\tabandoned\x12,\n" +
 	"\x0epeer_scheduled\x18\x8c\v \x01(\bB\x04\x88\xb5\x18\x10R\rpeerScheduled\x12(\n" +
-	"\fremoved_uuid\x18\xc8\v \x01(\tB\x04\x88\xb5\x18\x10R\vremovedUuid\"\xf3\x01\n" +
+	"\fremoved_uuid\x18\xc8\v \x01(\tB\x04\x88\xb5\x18\x10R\vremovedUuid\x12=\n" +
+	"\x05check\x18\xc0\x11 \x01(\v2 .quorate.cluster.v1.ReplicaCheckB\x04\x88\xb5\x18\x11R\x05check\"\xf3\x01\n" +
 	"\x0fReplicaStanding\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x123\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x1f.quorate.cluster.v1.ReplicaRoleR\x04role\x12\x1e\n" +
@@ -27438,7 +28366,95 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\rR\x05count\x12\x1d\n" +
 	"\n" +
-	"memory_mib\x18\x04 \x01(\x04R\tmemoryMib\"`\n" +
+	"memory_mib\x18\x04 \x01(\x04R\tmemoryMib\"\xef\x01\n" +
+	"\n" +
+	"NodeChecks\x126\n" +
+	"\x05found\x18\x01 \x01(\v2 .quorate.cluster.v1.NodeFindingsR\x05found\x12\x16\n" +
+	"\x06serial\x18\x02 \x01(\x04R\x06serial\x12\x14\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x13\n" +
+	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\x12&\n" +
+	"\x0fhad_time_source\x18\x05 \x01(\bR\rhadTimeSource\x12\x18\n" +
+	"\aexpired\x18\x06 \x01(\bR\aexpired\x12$\n" +
+	"\x0eclock_ahead_ms\x18\a \x01(\x03R\fclockAheadMs\"\xb3\x04\n" +
+	"\fNodeFindings\x12A\n" +
+	"\x05files\x18\x01 \x03(\v2+.quorate.cluster.v1.NodeFindings.FilesEntryR\x05files\x12N\n" +
+	"\n" +
+	"cpu_models\x18\x02 \x03(\v2/.quorate.cluster.v1.NodeFindings.CpuModelsEntryR\tcpuModels\x129\n" +
+	"\atargets\x18\x03 \x03(\v2\x1f.quorate.cluster.v1.TargetCheckR\atargets\x12\x1d\n" +
+	"\n" +
+	"time_fault\x18\x04 \x01(\tR\ttimeFault\x12H\n" +
+	"\fcertificates\x18\x05 \x03(\v2$.quorate.cluster.v1.CertificateCheckR\fcertificates\x12.\n" +
+	"\x13system_disk_percent\x18\x06 \x01(\rR\x11systemDiskPercent\x12!\n" +
+	"\frecord_fault\x18\a \x01(\tR\vrecordFault\x12!\n" +
+	"\fsyslog_fault\x18\b \x01(\tR\vsyslogFault\x1a8\n" +
+	"\n" +
+	"FilesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\x1a<\n" +
+	"\x0eCpuModelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\x96\x02\n" +
+	"\vTargetCheck\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05fault\x18\x02 \x01(\tR\x05fault\x122\n" +
+	"\vcoded_fault\x18\xba\x17 \x01(\v2\x10.quorate.MessageR\n" +
+	"codedFault\x12\x18\n" +
+	"\apercent\x18\x03 \x01(\rR\apercent\x12P\n" +
+	"\vlost_points\x18\x04 \x03(\v2/.quorate.cluster.v1.TargetCheck.LostPointsEntryR\n" +
+	"lostPoints\x1a=\n" +
+	"\x0fLostPointsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
+	"\x10CertificateCheck\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x19\n" +
+	"\buntil_ms\x18\x02 \x01(\x03R\auntilMs\x12\x14\n" +
+	"\x05fault\x18\x03 \x01(\tR\x05fault\"\xcc\x01\n" +
+	"\fMachineCheck\x12\x14\n" +
+	"\x05fault\x18\x01 \x01(\tR\x05fault\x122\n" +
+	"\vcoded_fault\x18\xb9\x17 \x01(\v2\x10.quorate.MessageR\n" +
+	"codedFault\x12\x14\n" +
+	"\x05files\x18\x02 \x03(\tR\x05files\x12\x16\n" +
+	"\x06medium\x18\x03 \x01(\tR\x06medium\x12\x1b\n" +
+	"\tcpu_model\x18\x04 \x01(\tR\bcpuModel\x12'\n" +
+	"\x0frecent_settings\x18\x05 \x01(\bR\x0erecentSettings\"x\n" +
+	"\fReplicaCheck\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x01 \x01(\x04R\n" +
+	"generation\x12\x14\n" +
+	"\x05fault\x18\x02 \x01(\tR\x05fault\x122\n" +
+	"\vcoded_fault\x18\xba\x17 \x01(\v2\x10.quorate.MessageR\n" +
+	"codedFault\"\x9b\x02\n" +
+	"\fChecksReport\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x126\n" +
+	"\x05found\x18\x03 \x01(\v2 .quorate.cluster.v1.NodeFindingsR\x05found\x12J\n" +
+	"\bmachines\x18\x04 \x03(\v2..quorate.cluster.v1.ChecksReport.MachinesEntryR\bmachines\x1a]\n" +
+	"\rMachinesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
+	"\x05value\x18\x02 \x01(\v2 .quorate.cluster.v1.MachineCheckR\x05value:\x028\x01\"w\n" +
+	"\tChecksAge\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x16\n" +
+	"\x06serial\x18\x02 \x01(\x04R\x06serial\x12\x18\n" +
+	"\aexpired\x18\x03 \x01(\bR\aexpired\x12$\n" +
+	"\x0eclock_ahead_ms\x18\x04 \x01(\x03R\fclockAheadMs\"\x85\x02\n" +
+	"\rReplicaChecks\x12\x12\n" +
+	"\x04peer\x18\x01 \x01(\tR\x04peer\x12K\n" +
+	"\bmachines\x18\x02 \x03(\v2/.quorate.cluster.v1.ReplicaChecks.MachinesEntryR\bmachines\x12$\n" +
+	"\vpeer_checks\x18\x03 \x01(\bH\x00R\n" +
+	"peerChecks\x88\x01\x01\x1a]\n" +
+	"\rMachinesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
+	"\x05value\x18\x02 \x01(\v2 .quorate.cluster.v1.ReplicaCheckR\x05value:\x028\x01B\x0e\n" +
+	"\f_peer_checks\"\x8d\x01\n" +
+	"\x0fAcknowledgement\x12\x18\n" +
+	"\aproblem\x18\x01 \x01(\tR\aproblem\x12\x10\n" +
+	"\x03why\x18\x02 \x01(\tR\x03why\x12\x15\n" +
+	"\x06for_ms\x18\x03 \x01(\x03R\x05forMs\x12\x13\n" +
+	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\x12\x0e\n" +
+	"\x02by\x18\x05 \x01(\tR\x02by\x12\x12\n" +
+	"\x04code\x18\x06 \x01(\tR\x04code\"1\n" +
+	"\x15AcknowledgementRemove\x12\x18\n" +
+	"\aproblem\x18\x01 \x01(\tR\aproblem\"`\n" +
 	"\bDisarmed\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x17\n" +
 	"\aleft_ms\x18\x02 \x01(\x03R\x06leftMs\x12\x19\n" +
@@ -27481,7 +28497,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe6\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa5\a\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12=\n" +
@@ -27510,7 +28526,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05power\x18\xac\x02 \x01(\v2\x1f.quorate.cluster.v1.PowerSwitchR\x05power\x12$\n" +
 	"\n" +
 	"disk_fault\x18\x94\n" +
-	" \x01(\tB\x04\x88\xb5\x18\x10R\tdiskFault:\x04\x88\xb5\x18\x01\"\x85\x02\n" +
+	" \x01(\tB\x04\x88\xb5\x18\x10R\tdiskFault\x12=\n" +
+	"\x06checks\x18\xc0\x11 \x01(\v2\x1e.quorate.cluster.v1.NodeChecksB\x04\x88\xb5\x18\x11R\x06checks:\x04\x88\xb5\x18\x01\"\x85\x02\n" +
 	"\vPowerSwitch\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\tR\x05agent\x12L\n" +
 	"\aoptions\x18\x02 \x03(\v2,.quorate.cluster.v1.PowerSwitch.OptionsEntryB\x04\xa0\xb6\x18\x02R\aoptions\x12\x16\n" +
@@ -27745,7 +28762,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06counts\x18\x01 \x03(\rR\x06counts\x12\x17\n" +
 	"\alast_ms\x18\x02 \x01(\x03R\x06lastMs\x12\x1d\n" +
 	"\n" +
-	"longest_ms\x18\x03 \x01(\x03R\tlongestMs\"\x8c\x0e\n" +
+	"longest_ms\x18\x03 \x01(\x03R\tlongestMs\"\xcb\x0e\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x16\n" +
@@ -27791,7 +28808,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\acontrol\x18\xa4\r \x01(\v2\x1b.quorate.cluster.v1.ControlB\x04\x88\xb5\x18\x10R\acontrol\x12\x19\n" +
 	"\x04tags\x18\xa5\r \x03(\tB\x04\x88\xb5\x18\x10R\x04tags\x12:\n" +
 	"\x05guest\x18\xa6\r \x01(\v2\x1d.quorate.cluster.v1.GuestInfoB\x04\x88\xb5\x18\x10R\x05guest\x12/\n" +
-	"\x10held_by_shutdown\x18\xa7\r \x01(\bB\x04\x88\xb5\x18\x10R\x0eheldByShutdown:\x04\x88\xb5\x18\x01\"\xe3\x01\n" +
+	"\x10held_by_shutdown\x18\xa7\r \x01(\bB\x04\x88\xb5\x18\x10R\x0eheldByShutdown\x12=\n" +
+	"\x05check\x18\xc0\x11 \x01(\v2 .quorate.cluster.v1.MachineCheckB\x04\x88\xb5\x18\x11R\x05check:\x04\x88\xb5\x18\x01\"\xe3\x01\n" +
 	"\x05Watch\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\bR\x05agent\x12\x12\n" +
 	"\x04disk\x18\x02 \x01(\bR\x04disk\x12\x18\n" +
@@ -28087,7 +29105,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04code\x18\x01 \x01(\x0e2\x18.quorate.cluster.v1.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12<\n" +
 	"\rcoded_message\x18\xba\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\fcodedMessage\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\xcbi\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xf0l\n" +
 	"\aCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x0e\n" +
@@ -28295,7 +29313,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x13account_wrong_codes\x18\xb7\x10 \x01(\v2%.quorate.cluster.v1.AccountWrongCodesB\x04\x88\xb5\x18\x11H\x00R\x11accountWrongCodes\x12O\n" +
 	"\x0fconsole_key_set\x18\xb8\x10 \x01(\v2\x1e.quorate.cluster.v1.ConsoleKeyB\x04\x88\xb5\x18\x11H\x00R\rconsoleKeySet\x12N\n" +
 	"\rgroup_control\x18\xa4\r \x01(\v2 .quorate.cluster.v1.GroupControlB\x04\x88\xb5\x18\x10H\x00R\fgroupControl\x12X\n" +
-	"\x11group_control_end\x18\xa5\r \x01(\v2#.quorate.cluster.v1.GroupControlEndB\x04\x88\xb5\x18\x10H\x00R\x0fgroupControlEnd\x12?\n" +
+	"\x11group_control_end\x18\xa5\r \x01(\v2#.quorate.cluster.v1.GroupControlEndB\x04\x88\xb5\x18\x10H\x00R\x0fgroupControlEnd\x12N\n" +
+	"\rchecks_report\x18\xc0\x11 \x01(\v2 .quorate.cluster.v1.ChecksReportB\x04\x88\xb5\x18\x11H\x00R\fchecksReport\x12E\n" +
+	"\n" +
+	"checks_age\x18\xc1\x11 \x01(\v2\x1d.quorate.cluster.v1.ChecksAgeB\x04\x88\xb5\x18\x11H\x00R\tchecksAge\x12Q\n" +
+	"\x0ereplica_checks\x18\xc2\x11 \x01(\v2!.quorate.cluster.v1.ReplicaChecksB\x04\x88\xb5\x18\x11H\x00R\rreplicaChecks\x12N\n" +
+	"\vacknowledge\x18\xc3\x11 \x01(\v2#.quorate.cluster.v1.AcknowledgementB\x04\x88\xb5\x18\x11H\x00R\vacknowledge\x12i\n" +
+	"\x16acknowledgement_remove\x18\xc4\x11 \x01(\v2).quorate.cluster.v1.AcknowledgementRemoveB\x04\x88\xb5\x18\x11H\x00R\x15acknowledgementRemove\x12?\n" +
 	"\tquota_set\x18\xdc\x10 \x01(\v2\x19.quorate.cluster.v1.QuotaB\x04\x88\xb5\x18\x11H\x00R\bquotaSet\x12K\n" +
 	"\fquota_remove\x18\xdd\x10 \x01(\v2\x1f.quorate.cluster.v1.QuotaRemoveB\x04\x88\xb5\x18\x11H\x00R\vquotaRemove\x12R\n" +
 	"\rquota_reserve\x18\xde\x10 \x01(\v2$.quorate.cluster.v1.QuotaReservationB\x04\x88\xb5\x18\x11H\x00R\fquotaReserve\x12N\n" +
@@ -29285,7 +30309,7 @@ func file_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 26)
-var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 330)
+var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 346)
 var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(Operation)(0),                        // 0: quorate.cluster.v1.Operation
 	(TaskOutcome)(0),                      // 1: quorate.cluster.v1.TaskOutcome
@@ -29375,801 +30399,840 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(*BalanceRule)(nil),                   // 85: quorate.cluster.v1.BalanceRule
 	(*PlacementSettings)(nil),             // 86: quorate.cluster.v1.PlacementSettings
 	(*Shortage)(nil),                      // 87: quorate.cluster.v1.Shortage
-	(*Disarmed)(nil),                      // 88: quorate.cluster.v1.Disarmed
-	(*MigrationSettings)(nil),             // 89: quorate.cluster.v1.MigrationSettings
-	(*MigrationOptions)(nil),              // 90: quorate.cluster.v1.MigrationOptions
-	(*Network)(nil),                       // 91: quorate.cluster.v1.Network
-	(*VirtualNetwork)(nil),                // 92: quorate.cluster.v1.VirtualNetwork
-	(*Node)(nil),                          // 93: quorate.cluster.v1.Node
-	(*PowerSwitch)(nil),                   // 94: quorate.cluster.v1.PowerSwitch
-	(*Drain)(nil),                         // 95: quorate.cluster.v1.Drain
-	(*Setback)(nil),                       // 96: quorate.cluster.v1.Setback
-	(*Returning)(nil),                     // 97: quorate.cluster.v1.Returning
-	(*Unreached)(nil),                     // 98: quorate.cluster.v1.Unreached
-	(*NodeAddress)(nil),                   // 99: quorate.cluster.v1.NodeAddress
-	(*NodeFacts)(nil),                     // 100: quorate.cluster.v1.NodeFacts
-	(*MachineTypes)(nil),                  // 101: quorate.cluster.v1.MachineTypes
-	(*SanPath)(nil),                       // 102: quorate.cluster.v1.SanPath
-	(*Hardware)(nil),                      // 103: quorate.cluster.v1.Hardware
-	(*NodeTrust)(nil),                     // 104: quorate.cluster.v1.NodeTrust
-	(*Watchdog)(nil),                      // 105: quorate.cluster.v1.Watchdog
-	(*Bridges)(nil),                       // 106: quorate.cluster.v1.Bridges
-	(*Bridge)(nil),                        // 107: quorate.cluster.v1.Bridge
-	(*CpuModel)(nil),                      // 108: quorate.cluster.v1.CpuModel
-	(*Proof)(nil),                         // 109: quorate.cluster.v1.Proof
-	(*Fence)(nil),                         // 110: quorate.cluster.v1.Fence
-	(*Quorum)(nil),                        // 111: quorate.cluster.v1.Quorum
-	(*Disk)(nil),                          // 112: quorate.cluster.v1.Disk
-	(*Claim)(nil),                         // 113: quorate.cluster.v1.Claim
-	(*Volume)(nil),                        // 114: quorate.cluster.v1.Volume
-	(*UnmapStatus)(nil),                   // 115: quorate.cluster.v1.UnmapStatus
-	(*LeftKey)(nil),                       // 116: quorate.cluster.v1.LeftKey
-	(*VolumeStatus)(nil),                  // 117: quorate.cluster.v1.VolumeStatus
-	(*HeldUp)(nil),                        // 118: quorate.cluster.v1.HeldUp
-	(*Pauses)(nil),                        // 119: quorate.cluster.v1.Pauses
-	(*Group)(nil),                         // 120: quorate.cluster.v1.Group
-	(*Watch)(nil),                         // 121: quorate.cluster.v1.Watch
-	(*GuestHealth)(nil),                   // 122: quorate.cluster.v1.GuestHealth
-	(*WatchAnswer)(nil),                   // 123: quorate.cluster.v1.WatchAnswer
-	(*Resource)(nil),                      // 124: quorate.cluster.v1.Resource
-	(*AnyOf)(nil),                         // 125: quorate.cluster.v1.AnyOf
-	(*ResourcePolicy)(nil),                // 126: quorate.cluster.v1.ResourcePolicy
-	(*ResourceStatus)(nil),                // 127: quorate.cluster.v1.ResourceStatus
-	(*Failover)(nil),                      // 128: quorate.cluster.v1.Failover
-	(*GroupPolicy)(nil),                   // 129: quorate.cluster.v1.GroupPolicy
-	(*Affinity)(nil),                      // 130: quorate.cluster.v1.Affinity
-	(*Saving)(nil),                        // 131: quorate.cluster.v1.Saving
-	(*Control)(nil),                       // 132: quorate.cluster.v1.Control
-	(*GroupControl)(nil),                  // 133: quorate.cluster.v1.GroupControl
-	(*GroupControlEnd)(nil),               // 134: quorate.cluster.v1.GroupControlEnd
-	(*GroupTags)(nil),                     // 135: quorate.cluster.v1.GroupTags
-	(*GuestInfo)(nil),                     // 136: quorate.cluster.v1.GuestInfo
-	(*GroupGuest)(nil),                    // 137: quorate.cluster.v1.GroupGuest
-	(*Shutdown)(nil),                      // 138: quorate.cluster.v1.Shutdown
-	(*ShutdownBegin)(nil),                 // 139: quorate.cluster.v1.ShutdownBegin
-	(*ShutdownHold)(nil),                  // 140: quorate.cluster.v1.ShutdownHold
-	(*ShutdownAdvance)(nil),               // 141: quorate.cluster.v1.ShutdownAdvance
-	(*ShutdownNodeBack)(nil),              // 142: quorate.cluster.v1.ShutdownNodeBack
-	(*ShutdownCancel)(nil),                // 143: quorate.cluster.v1.ShutdownCancel
-	(*SavedState)(nil),                    // 144: quorate.cluster.v1.SavedState
-	(*Checkpoints)(nil),                   // 145: quorate.cluster.v1.Checkpoints
-	(*Checkpoint)(nil),                    // 146: quorate.cluster.v1.Checkpoint
-	(*CheckpointDisk)(nil),                // 147: quorate.cluster.v1.CheckpointDisk
-	(*CheckpointRequest)(nil),             // 148: quorate.cluster.v1.CheckpointRequest
-	(*SavedBy)(nil),                       // 149: quorate.cluster.v1.SavedBy
-	(*StorageMove)(nil),                   // 150: quorate.cluster.v1.StorageMove
-	(*Cards)(nil),                         // 151: quorate.cluster.v1.Cards
-	(*GroupStatus)(nil),                   // 152: quorate.cluster.v1.GroupStatus
-	(*MachineSize)(nil),                   // 153: quorate.cluster.v1.MachineSize
-	(*Migration)(nil),                     // 154: quorate.cluster.v1.Migration
-	(*Event)(nil),                         // 155: quorate.cluster.v1.Event
-	(*Applied)(nil),                       // 156: quorate.cluster.v1.Applied
-	(*Result)(nil),                        // 157: quorate.cluster.v1.Result
-	(*Command)(nil),                       // 158: quorate.cluster.v1.Command
-	(*TaskBegin)(nil),                     // 159: quorate.cluster.v1.TaskBegin
-	(*TaskCommit)(nil),                    // 160: quorate.cluster.v1.TaskCommit
-	(*TaskEnd)(nil),                       // 161: quorate.cluster.v1.TaskEnd
-	(*TaskCancel)(nil),                    // 162: quorate.cluster.v1.TaskCancel
-	(*TaskProgress)(nil),                  // 163: quorate.cluster.v1.TaskProgress
-	(*TaskBytes)(nil),                     // 164: quorate.cluster.v1.TaskBytes
-	(*ReplicaYield)(nil),                  // 165: quorate.cluster.v1.ReplicaYield
-	(*LeftoverRemoved)(nil),               // 166: quorate.cluster.v1.LeftoverRemoved
-	(*NotifyAdd)(nil),                     // 167: quorate.cluster.v1.NotifyAdd
-	(*NotifyRemove)(nil),                  // 168: quorate.cluster.v1.NotifyRemove
-	(*NotifyAdvance)(nil),                 // 169: quorate.cluster.v1.NotifyAdvance
-	(*BackupTargetSet)(nil),               // 170: quorate.cluster.v1.BackupTargetSet
-	(*BackupTargetRemove)(nil),            // 171: quorate.cluster.v1.BackupTargetRemove
-	(*BackupScheduleSet)(nil),             // 172: quorate.cluster.v1.BackupScheduleSet
-	(*BackupScheduleRemove)(nil),          // 173: quorate.cluster.v1.BackupScheduleRemove
-	(*BackupSlot)(nil),                    // 174: quorate.cluster.v1.BackupSlot
-	(*BackupRun)(nil),                     // 175: quorate.cluster.v1.BackupRun
-	(*BackupCancel)(nil),                  // 176: quorate.cluster.v1.BackupCancel
-	(*BackupBegin)(nil),                   // 177: quorate.cluster.v1.BackupBegin
-	(*BackupEnd)(nil),                     // 178: quorate.cluster.v1.BackupEnd
-	(*BackupRead)(nil),                    // 179: quorate.cluster.v1.BackupRead
-	(*BackupChecked)(nil),                 // 180: quorate.cluster.v1.BackupChecked
-	(*BackupReportingSet)(nil),            // 181: quorate.cluster.v1.BackupReportingSet
-	(*BackupReport)(nil),                  // 182: quorate.cluster.v1.BackupReport
-	(*BackupLatest)(nil),                  // 183: quorate.cluster.v1.BackupLatest
-	(*PeerInvite)(nil),                    // 184: quorate.cluster.v1.PeerInvite
-	(*PeerAdd)(nil),                       // 185: quorate.cluster.v1.PeerAdd
-	(*PeerSet)(nil),                       // 186: quorate.cluster.v1.PeerSet
-	(*PeerRemove)(nil),                    // 187: quorate.cluster.v1.PeerRemove
-	(*PeerHeard)(nil),                     // 188: quorate.cluster.v1.PeerHeard
-	(*SiteAlive)(nil),                     // 189: quorate.cluster.v1.SiteAlive
-	(*ReplicaEnable)(nil),                 // 190: quorate.cluster.v1.ReplicaEnable
-	(*ReplicaDisable)(nil),                // 191: quorate.cluster.v1.ReplicaDisable
-	(*ReplicaDue)(nil),                    // 192: quorate.cluster.v1.ReplicaDue
-	(*ReplicaLate)(nil),                   // 193: quorate.cluster.v1.ReplicaLate
-	(*ReplicaReceive)(nil),                // 194: quorate.cluster.v1.ReplicaReceive
-	(*ReplicaLeave)(nil),                  // 195: quorate.cluster.v1.ReplicaLeave
-	(*ReplicaTake)(nil),                   // 196: quorate.cluster.v1.ReplicaTake
-	(*ReplicaRestore)(nil),                // 197: quorate.cluster.v1.ReplicaRestore
-	(*AuthorityAdd)(nil),                  // 198: quorate.cluster.v1.AuthorityAdd
-	(*AuthorityAdvance)(nil),              // 199: quorate.cluster.v1.AuthorityAdvance
-	(*AdministratorAdd)(nil),              // 200: quorate.cluster.v1.AdministratorAdd
-	(*AdministratorRemove)(nil),           // 201: quorate.cluster.v1.AdministratorRemove
-	(*GossipKey)(nil),                     // 202: quorate.cluster.v1.GossipKey
-	(*ClusterUpgrade)(nil),                // 203: quorate.cluster.v1.ClusterUpgrade
-	(*NodeAdd)(nil),                       // 204: quorate.cluster.v1.NodeAdd
-	(*NodeRemove)(nil),                    // 205: quorate.cluster.v1.NodeRemove
-	(*NodeLeave)(nil),                     // 206: quorate.cluster.v1.NodeLeave
-	(*NodeSet)(nil),                       // 207: quorate.cluster.v1.NodeSet
-	(*NodeDown)(nil),                      // 208: quorate.cluster.v1.NodeDown
-	(*FenceProof)(nil),                    // 209: quorate.cluster.v1.FenceProof
-	(*PowerSet)(nil),                      // 210: quorate.cluster.v1.PowerSet
-	(*PowerCut)(nil),                      // 211: quorate.cluster.v1.PowerCut
-	(*PowerFailed)(nil),                   // 212: quorate.cluster.v1.PowerFailed
-	(*PowerRestored)(nil),                 // 213: quorate.cluster.v1.PowerRestored
-	(*NodeUp)(nil),                        // 214: quorate.cluster.v1.NodeUp
-	(*NodeReport)(nil),                    // 215: quorate.cluster.v1.NodeReport
-	(*DiskAdd)(nil),                       // 216: quorate.cluster.v1.DiskAdd
-	(*DiskClaim)(nil),                     // 217: quorate.cluster.v1.DiskClaim
-	(*PortalAdd)(nil),                     // 218: quorate.cluster.v1.PortalAdd
-	(*PortalRemove)(nil),                  // 219: quorate.cluster.v1.PortalRemove
-	(*DiskRemove)(nil),                    // 220: quorate.cluster.v1.DiskRemove
-	(*QuorumSet)(nil),                     // 221: quorate.cluster.v1.QuorumSet
-	(*WitnessHosted)(nil),                 // 222: quorate.cluster.v1.WitnessHosted
-	(*WitnessDropped)(nil),                // 223: quorate.cluster.v1.WitnessDropped
-	(*CsvEnable)(nil),                     // 224: quorate.cluster.v1.CsvEnable
-	(*VolumeAdd)(nil),                     // 225: quorate.cluster.v1.VolumeAdd
-	(*VolumeAssign)(nil),                  // 226: quorate.cluster.v1.VolumeAssign
-	(*VolumeReport)(nil),                  // 227: quorate.cluster.v1.VolumeReport
-	(*VolumeMove)(nil),                    // 228: quorate.cluster.v1.VolumeMove
-	(*VolumeReleased)(nil),                // 229: quorate.cluster.v1.VolumeReleased
-	(*VolumeMaintenance)(nil),             // 230: quorate.cluster.v1.VolumeMaintenance
-	(*VolumeRemove)(nil),                  // 231: quorate.cluster.v1.VolumeRemove
-	(*VolumeRemoved)(nil),                 // 232: quorate.cluster.v1.VolumeRemoved
-	(*VolumeSet)(nil),                     // 233: quorate.cluster.v1.VolumeSet
-	(*VolumeUnmap)(nil),                   // 234: quorate.cluster.v1.VolumeUnmap
-	(*VolumeGrown)(nil),                   // 235: quorate.cluster.v1.VolumeGrown
-	(*GroupAdd)(nil),                      // 236: quorate.cluster.v1.GroupAdd
-	(*GroupPolicySet)(nil),                // 237: quorate.cluster.v1.GroupPolicySet
-	(*ResourceSet)(nil),                   // 238: quorate.cluster.v1.ResourceSet
-	(*ResourceRemove)(nil),                // 239: quorate.cluster.v1.ResourceRemove
-	(*GroupHealth)(nil),                   // 240: quorate.cluster.v1.GroupHealth
-	(*GroupAnswer)(nil),                   // 241: quorate.cluster.v1.GroupAnswer
-	(*AffinitySet)(nil),                   // 242: quorate.cluster.v1.AffinitySet
-	(*AffinityRemove)(nil),                // 243: quorate.cluster.v1.AffinityRemove
-	(*PlacementSet)(nil),                  // 244: quorate.cluster.v1.PlacementSet
-	(*QuarantineEnd)(nil),                 // 245: quorate.cluster.v1.QuarantineEnd
-	(*BalanceSet)(nil),                    // 246: quorate.cluster.v1.BalanceSet
-	(*NodeClassify)(nil),                  // 247: quorate.cluster.v1.NodeClassify
-	(*UpdateStart)(nil),                   // 248: quorate.cluster.v1.UpdateStart
-	(*UpdateAdvance)(nil),                 // 249: quorate.cluster.v1.UpdateAdvance
-	(*UpdateEnd)(nil),                     // 250: quorate.cluster.v1.UpdateEnd
-	(*UpdateResume)(nil),                  // 251: quorate.cluster.v1.UpdateResume
-	(*UpdateBegun)(nil),                   // 252: quorate.cluster.v1.UpdateBegun
-	(*UpdateRan)(nil),                     // 253: quorate.cluster.v1.UpdateRan
-	(*RoomReport)(nil),                    // 254: quorate.cluster.v1.RoomReport
-	(*GroupRemove)(nil),                   // 255: quorate.cluster.v1.GroupRemove
-	(*GroupDesire)(nil),                   // 256: quorate.cluster.v1.GroupDesire
-	(*GroupAssign)(nil),                   // 257: quorate.cluster.v1.GroupAssign
-	(*GroupReport)(nil),                   // 258: quorate.cluster.v1.GroupReport
-	(*GroupSave)(nil),                     // 259: quorate.cluster.v1.GroupSave
-	(*GroupSaved)(nil),                    // 260: quorate.cluster.v1.GroupSaved
-	(*GroupSaveEnd)(nil),                  // 261: quorate.cluster.v1.GroupSaveEnd
-	(*GroupResume)(nil),                   // 262: quorate.cluster.v1.GroupResume
-	(*GroupDiscard)(nil),                  // 263: quorate.cluster.v1.GroupDiscard
-	(*CheckpointCreate)(nil),              // 264: quorate.cluster.v1.CheckpointCreate
-	(*CheckpointRevert)(nil),              // 265: quorate.cluster.v1.CheckpointRevert
-	(*CheckpointDelete)(nil),              // 266: quorate.cluster.v1.CheckpointDelete
-	(*CheckpointsBegin)(nil),              // 267: quorate.cluster.v1.CheckpointsBegin
-	(*CheckpointsStep)(nil),               // 268: quorate.cluster.v1.CheckpointsStep
-	(*LayerMade)(nil),                     // 269: quorate.cluster.v1.LayerMade
-	(*CheckpointTaken)(nil),               // 270: quorate.cluster.v1.CheckpointTaken
-	(*CheckpointsEnd)(nil),                // 271: quorate.cluster.v1.CheckpointsEnd
-	(*CheckpointsAdopt)(nil),              // 272: quorate.cluster.v1.CheckpointsAdopt
-	(*Fill)(nil),                          // 273: quorate.cluster.v1.Fill
-	(*FillSource)(nil),                    // 274: quorate.cluster.v1.FillSource
-	(*ImportSource)(nil),                  // 275: quorate.cluster.v1.ImportSource
-	(*ImportImage)(nil),                   // 276: quorate.cluster.v1.ImportImage
-	(*FillProgress)(nil),                  // 277: quorate.cluster.v1.FillProgress
-	(*FillReport)(nil),                    // 278: quorate.cluster.v1.FillReport
-	(*CheckpointsWarn)(nil),               // 279: quorate.cluster.v1.CheckpointsWarn
-	(*GroupRename)(nil),                   // 280: quorate.cluster.v1.GroupRename
-	(*GroupMove)(nil),                     // 281: quorate.cluster.v1.GroupMove
-	(*MigrationStart)(nil),                // 282: quorate.cluster.v1.MigrationStart
-	(*MigrationBegin)(nil),                // 283: quorate.cluster.v1.MigrationBegin
-	(*MigrationSet)(nil),                  // 284: quorate.cluster.v1.MigrationSet
-	(*StorageMoveStart)(nil),              // 285: quorate.cluster.v1.StorageMoveStart
-	(*StorageMoveBegin)(nil),              // 286: quorate.cluster.v1.StorageMoveBegin
-	(*StorageMoveSwitch)(nil),             // 287: quorate.cluster.v1.StorageMoveSwitch
-	(*StorageMoveFail)(nil),               // 288: quorate.cluster.v1.StorageMoveFail
-	(*StorageMoveEnd)(nil),                // 289: quorate.cluster.v1.StorageMoveEnd
-	(*MigrationSwitch)(nil),               // 290: quorate.cluster.v1.MigrationSwitch
-	(*MigrationEnd)(nil),                  // 291: quorate.cluster.v1.MigrationEnd
-	(*MigrationCancel)(nil),               // 292: quorate.cluster.v1.MigrationCancel
-	(*Note)(nil),                          // 293: quorate.cluster.v1.Note
-	(*NetworkSet)(nil),                    // 294: quorate.cluster.v1.NetworkSet
-	(*MigrationOrder)(nil),                // 295: quorate.cluster.v1.MigrationOrder
-	(*PathsReport)(nil),                   // 296: quorate.cluster.v1.PathsReport
-	(*ClusterSet)(nil),                    // 297: quorate.cluster.v1.ClusterSet
-	(*ProfileReport)(nil),                 // 298: quorate.cluster.v1.ProfileReport
-	(*VirtualNetworkSet)(nil),             // 299: quorate.cluster.v1.VirtualNetworkSet
-	(*VlanList)(nil),                      // 300: quorate.cluster.v1.VlanList
-	(*KnownDirectory)(nil),                // 301: quorate.cluster.v1.KnownDirectory
-	(*NodeDisk)(nil),                      // 302: quorate.cluster.v1.NodeDisk
-	(*VirtualNetworkRemove)(nil),          // 303: quorate.cluster.v1.VirtualNetworkRemove
-	(*NodeDrain)(nil),                     // 304: quorate.cluster.v1.NodeDrain
-	(*NodeDrained)(nil),                   // 305: quorate.cluster.v1.NodeDrained
-	(*NodeResume)(nil),                    // 306: quorate.cluster.v1.NodeResume
-	(*DrainHold)(nil),                     // 307: quorate.cluster.v1.DrainHold
-	(*DrainWaits)(nil),                    // 308: quorate.cluster.v1.DrainWaits
-	(*NodeReturned)(nil),                  // 309: quorate.cluster.v1.NodeReturned
-	(*Disarm)(nil),                        // 310: quorate.cluster.v1.Disarm
-	(*DisarmLeft)(nil),                    // 311: quorate.cluster.v1.DisarmLeft
-	(*Arm)(nil),                           // 312: quorate.cluster.v1.Arm
-	(*NodeHeld)(nil),                      // 313: quorate.cluster.v1.NodeHeld
-	(*TrashSet)(nil),                      // 314: quorate.cluster.v1.TrashSet
-	(*MachineIdentity)(nil),               // 315: quorate.cluster.v1.MachineIdentity
-	(*GroupIdentify)(nil),                 // 316: quorate.cluster.v1.GroupIdentify
-	(*GroupVolumes)(nil),                  // 317: quorate.cluster.v1.GroupVolumes
-	(*Quota)(nil),                         // 318: quorate.cluster.v1.Quota
-	(*QuotaRemove)(nil),                   // 319: quorate.cluster.v1.QuotaRemove
-	(*QuotaReservation)(nil),              // 320: quorate.cluster.v1.QuotaReservation
-	(*QuotaRelease)(nil),                  // 321: quorate.cluster.v1.QuotaRelease
-	(*GroupFiles)(nil),                    // 322: quorate.cluster.v1.GroupFiles
-	nil,                                   // 323: quorate.cluster.v1.State.NodesEntry
-	nil,                                   // 324: quorate.cluster.v1.State.DisksEntry
-	nil,                                   // 325: quorate.cluster.v1.State.VolumesEntry
-	nil,                                   // 326: quorate.cluster.v1.State.GroupsEntry
-	nil,                                   // 327: quorate.cluster.v1.State.NetworksEntry
-	nil,                                   // 328: quorate.cluster.v1.State.VirtualNetworksEntry
-	nil,                                   // 329: quorate.cluster.v1.State.AffinitiesEntry
-	nil,                                   // 330: quorate.cluster.v1.State.NotifyEntry
-	nil,                                   // 331: quorate.cluster.v1.State.PeersEntry
-	nil,                                   // 332: quorate.cluster.v1.State.ReplicasEntry
-	nil,                                   // 333: quorate.cluster.v1.State.BackupTargetsEntry
-	nil,                                   // 334: quorate.cluster.v1.State.BackupSchedulesEntry
-	nil,                                   // 335: quorate.cluster.v1.State.TasksEntry
-	nil,                                   // 336: quorate.cluster.v1.State.AccountsEntry
-	nil,                                   // 337: quorate.cluster.v1.State.UserDirectoriesEntry
-	nil,                                   // 338: quorate.cluster.v1.State.SessionsEntry
-	nil,                                   // 339: quorate.cluster.v1.BackupSchedule.RemovedEntry
-	nil,                                   // 340: quorate.cluster.v1.Backups.LatestEntry
-	nil,                                   // 341: quorate.cluster.v1.Backups.FailedEntry
-	nil,                                   // 342: quorate.cluster.v1.Backups.CodedFailedEntry
-	nil,                                   // 343: quorate.cluster.v1.Backups.ChecksEntry
-	nil,                                   // 344: quorate.cluster.v1.VirtualNetwork.NodesEntry
-	nil,                                   // 345: quorate.cluster.v1.PowerSwitch.OptionsEntry
-	nil,                                   // 346: quorate.cluster.v1.Drain.SetbacksEntry
-	nil,                                   // 347: quorate.cluster.v1.Returning.SetbacksEntry
-	nil,                                   // 348: quorate.cluster.v1.Bridges.NetworksEntry
-	nil,                                   // 349: quorate.cluster.v1.Disk.NodeUrlsEntry
-	nil,                                   // 350: quorate.cluster.v1.Volume.StatusEntry
-	nil,                                   // 351: quorate.cluster.v1.Resource.SettingsEntry
-	nil,                                   // 352: quorate.cluster.v1.Shutdown.AwaitedEntry
-	nil,                                   // 353: quorate.cluster.v1.Fill.NamesEntry
-	nil,                                   // 354: quorate.cluster.v1.ImportSource.ImagesEntry
-	nil,                                   // 355: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*messagepb.Message)(nil),             // 356: quorate.Message
-	(*descriptorpb.FieldOptions)(nil),     // 357: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 358: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 359: google.protobuf.MessageOptions
+	(*NodeChecks)(nil),                    // 88: quorate.cluster.v1.NodeChecks
+	(*NodeFindings)(nil),                  // 89: quorate.cluster.v1.NodeFindings
+	(*TargetCheck)(nil),                   // 90: quorate.cluster.v1.TargetCheck
+	(*CertificateCheck)(nil),              // 91: quorate.cluster.v1.CertificateCheck
+	(*MachineCheck)(nil),                  // 92: quorate.cluster.v1.MachineCheck
+	(*ReplicaCheck)(nil),                  // 93: quorate.cluster.v1.ReplicaCheck
+	(*ChecksReport)(nil),                  // 94: quorate.cluster.v1.ChecksReport
+	(*ChecksAge)(nil),                     // 95: quorate.cluster.v1.ChecksAge
+	(*ReplicaChecks)(nil),                 // 96: quorate.cluster.v1.ReplicaChecks
+	(*Acknowledgement)(nil),               // 97: quorate.cluster.v1.Acknowledgement
+	(*AcknowledgementRemove)(nil),         // 98: quorate.cluster.v1.AcknowledgementRemove
+	(*Disarmed)(nil),                      // 99: quorate.cluster.v1.Disarmed
+	(*MigrationSettings)(nil),             // 100: quorate.cluster.v1.MigrationSettings
+	(*MigrationOptions)(nil),              // 101: quorate.cluster.v1.MigrationOptions
+	(*Network)(nil),                       // 102: quorate.cluster.v1.Network
+	(*VirtualNetwork)(nil),                // 103: quorate.cluster.v1.VirtualNetwork
+	(*Node)(nil),                          // 104: quorate.cluster.v1.Node
+	(*PowerSwitch)(nil),                   // 105: quorate.cluster.v1.PowerSwitch
+	(*Drain)(nil),                         // 106: quorate.cluster.v1.Drain
+	(*Setback)(nil),                       // 107: quorate.cluster.v1.Setback
+	(*Returning)(nil),                     // 108: quorate.cluster.v1.Returning
+	(*Unreached)(nil),                     // 109: quorate.cluster.v1.Unreached
+	(*NodeAddress)(nil),                   // 110: quorate.cluster.v1.NodeAddress
+	(*NodeFacts)(nil),                     // 111: quorate.cluster.v1.NodeFacts
+	(*MachineTypes)(nil),                  // 112: quorate.cluster.v1.MachineTypes
+	(*SanPath)(nil),                       // 113: quorate.cluster.v1.SanPath
+	(*Hardware)(nil),                      // 114: quorate.cluster.v1.Hardware
+	(*NodeTrust)(nil),                     // 115: quorate.cluster.v1.NodeTrust
+	(*Watchdog)(nil),                      // 116: quorate.cluster.v1.Watchdog
+	(*Bridges)(nil),                       // 117: quorate.cluster.v1.Bridges
+	(*Bridge)(nil),                        // 118: quorate.cluster.v1.Bridge
+	(*CpuModel)(nil),                      // 119: quorate.cluster.v1.CpuModel
+	(*Proof)(nil),                         // 120: quorate.cluster.v1.Proof
+	(*Fence)(nil),                         // 121: quorate.cluster.v1.Fence
+	(*Quorum)(nil),                        // 122: quorate.cluster.v1.Quorum
+	(*Disk)(nil),                          // 123: quorate.cluster.v1.Disk
+	(*Claim)(nil),                         // 124: quorate.cluster.v1.Claim
+	(*Volume)(nil),                        // 125: quorate.cluster.v1.Volume
+	(*UnmapStatus)(nil),                   // 126: quorate.cluster.v1.UnmapStatus
+	(*LeftKey)(nil),                       // 127: quorate.cluster.v1.LeftKey
+	(*VolumeStatus)(nil),                  // 128: quorate.cluster.v1.VolumeStatus
+	(*HeldUp)(nil),                        // 129: quorate.cluster.v1.HeldUp
+	(*Pauses)(nil),                        // 130: quorate.cluster.v1.Pauses
+	(*Group)(nil),                         // 131: quorate.cluster.v1.Group
+	(*Watch)(nil),                         // 132: quorate.cluster.v1.Watch
+	(*GuestHealth)(nil),                   // 133: quorate.cluster.v1.GuestHealth
+	(*WatchAnswer)(nil),                   // 134: quorate.cluster.v1.WatchAnswer
+	(*Resource)(nil),                      // 135: quorate.cluster.v1.Resource
+	(*AnyOf)(nil),                         // 136: quorate.cluster.v1.AnyOf
+	(*ResourcePolicy)(nil),                // 137: quorate.cluster.v1.ResourcePolicy
+	(*ResourceStatus)(nil),                // 138: quorate.cluster.v1.ResourceStatus
+	(*Failover)(nil),                      // 139: quorate.cluster.v1.Failover
+	(*GroupPolicy)(nil),                   // 140: quorate.cluster.v1.GroupPolicy
+	(*Affinity)(nil),                      // 141: quorate.cluster.v1.Affinity
+	(*Saving)(nil),                        // 142: quorate.cluster.v1.Saving
+	(*Control)(nil),                       // 143: quorate.cluster.v1.Control
+	(*GroupControl)(nil),                  // 144: quorate.cluster.v1.GroupControl
+	(*GroupControlEnd)(nil),               // 145: quorate.cluster.v1.GroupControlEnd
+	(*GroupTags)(nil),                     // 146: quorate.cluster.v1.GroupTags
+	(*GuestInfo)(nil),                     // 147: quorate.cluster.v1.GuestInfo
+	(*GroupGuest)(nil),                    // 148: quorate.cluster.v1.GroupGuest
+	(*Shutdown)(nil),                      // 149: quorate.cluster.v1.Shutdown
+	(*ShutdownBegin)(nil),                 // 150: quorate.cluster.v1.ShutdownBegin
+	(*ShutdownHold)(nil),                  // 151: quorate.cluster.v1.ShutdownHold
+	(*ShutdownAdvance)(nil),               // 152: quorate.cluster.v1.ShutdownAdvance
+	(*ShutdownNodeBack)(nil),              // 153: quorate.cluster.v1.ShutdownNodeBack
+	(*ShutdownCancel)(nil),                // 154: quorate.cluster.v1.ShutdownCancel
+	(*SavedState)(nil),                    // 155: quorate.cluster.v1.SavedState
+	(*Checkpoints)(nil),                   // 156: quorate.cluster.v1.Checkpoints
+	(*Checkpoint)(nil),                    // 157: quorate.cluster.v1.Checkpoint
+	(*CheckpointDisk)(nil),                // 158: quorate.cluster.v1.CheckpointDisk
+	(*CheckpointRequest)(nil),             // 159: quorate.cluster.v1.CheckpointRequest
+	(*SavedBy)(nil),                       // 160: quorate.cluster.v1.SavedBy
+	(*StorageMove)(nil),                   // 161: quorate.cluster.v1.StorageMove
+	(*Cards)(nil),                         // 162: quorate.cluster.v1.Cards
+	(*GroupStatus)(nil),                   // 163: quorate.cluster.v1.GroupStatus
+	(*MachineSize)(nil),                   // 164: quorate.cluster.v1.MachineSize
+	(*Migration)(nil),                     // 165: quorate.cluster.v1.Migration
+	(*Event)(nil),                         // 166: quorate.cluster.v1.Event
+	(*Applied)(nil),                       // 167: quorate.cluster.v1.Applied
+	(*Result)(nil),                        // 168: quorate.cluster.v1.Result
+	(*Command)(nil),                       // 169: quorate.cluster.v1.Command
+	(*TaskBegin)(nil),                     // 170: quorate.cluster.v1.TaskBegin
+	(*TaskCommit)(nil),                    // 171: quorate.cluster.v1.TaskCommit
+	(*TaskEnd)(nil),                       // 172: quorate.cluster.v1.TaskEnd
+	(*TaskCancel)(nil),                    // 173: quorate.cluster.v1.TaskCancel
+	(*TaskProgress)(nil),                  // 174: quorate.cluster.v1.TaskProgress
+	(*TaskBytes)(nil),                     // 175: quorate.cluster.v1.TaskBytes
+	(*ReplicaYield)(nil),                  // 176: quorate.cluster.v1.ReplicaYield
+	(*LeftoverRemoved)(nil),               // 177: quorate.cluster.v1.LeftoverRemoved
+	(*NotifyAdd)(nil),                     // 178: quorate.cluster.v1.NotifyAdd
+	(*NotifyRemove)(nil),                  // 179: quorate.cluster.v1.NotifyRemove
+	(*NotifyAdvance)(nil),                 // 180: quorate.cluster.v1.NotifyAdvance
+	(*BackupTargetSet)(nil),               // 181: quorate.cluster.v1.BackupTargetSet
+	(*BackupTargetRemove)(nil),            // 182: quorate.cluster.v1.BackupTargetRemove
+	(*BackupScheduleSet)(nil),             // 183: quorate.cluster.v1.BackupScheduleSet
+	(*BackupScheduleRemove)(nil),          // 184: quorate.cluster.v1.BackupScheduleRemove
+	(*BackupSlot)(nil),                    // 185: quorate.cluster.v1.BackupSlot
+	(*BackupRun)(nil),                     // 186: quorate.cluster.v1.BackupRun
+	(*BackupCancel)(nil),                  // 187: quorate.cluster.v1.BackupCancel
+	(*BackupBegin)(nil),                   // 188: quorate.cluster.v1.BackupBegin
+	(*BackupEnd)(nil),                     // 189: quorate.cluster.v1.BackupEnd
+	(*BackupRead)(nil),                    // 190: quorate.cluster.v1.BackupRead
+	(*BackupChecked)(nil),                 // 191: quorate.cluster.v1.BackupChecked
+	(*BackupReportingSet)(nil),            // 192: quorate.cluster.v1.BackupReportingSet
+	(*BackupReport)(nil),                  // 193: quorate.cluster.v1.BackupReport
+	(*BackupLatest)(nil),                  // 194: quorate.cluster.v1.BackupLatest
+	(*PeerInvite)(nil),                    // 195: quorate.cluster.v1.PeerInvite
+	(*PeerAdd)(nil),                       // 196: quorate.cluster.v1.PeerAdd
+	(*PeerSet)(nil),                       // 197: quorate.cluster.v1.PeerSet
+	(*PeerRemove)(nil),                    // 198: quorate.cluster.v1.PeerRemove
+	(*PeerHeard)(nil),                     // 199: quorate.cluster.v1.PeerHeard
+	(*SiteAlive)(nil),                     // 200: quorate.cluster.v1.SiteAlive
+	(*ReplicaEnable)(nil),                 // 201: quorate.cluster.v1.ReplicaEnable
+	(*ReplicaDisable)(nil),                // 202: quorate.cluster.v1.ReplicaDisable
+	(*ReplicaDue)(nil),                    // 203: quorate.cluster.v1.ReplicaDue
+	(*ReplicaLate)(nil),                   // 204: quorate.cluster.v1.ReplicaLate
+	(*ReplicaReceive)(nil),                // 205: quorate.cluster.v1.ReplicaReceive
+	(*ReplicaLeave)(nil),                  // 206: quorate.cluster.v1.ReplicaLeave
+	(*ReplicaTake)(nil),                   // 207: quorate.cluster.v1.ReplicaTake
+	(*ReplicaRestore)(nil),                // 208: quorate.cluster.v1.ReplicaRestore
+	(*AuthorityAdd)(nil),                  // 209: quorate.cluster.v1.AuthorityAdd
+	(*AuthorityAdvance)(nil),              // 210: quorate.cluster.v1.AuthorityAdvance
+	(*AdministratorAdd)(nil),              // 211: quorate.cluster.v1.AdministratorAdd
+	(*AdministratorRemove)(nil),           // 212: quorate.cluster.v1.AdministratorRemove
+	(*GossipKey)(nil),                     // 213: quorate.cluster.v1.GossipKey
+	(*ClusterUpgrade)(nil),                // 214: quorate.cluster.v1.ClusterUpgrade
+	(*NodeAdd)(nil),                       // 215: quorate.cluster.v1.NodeAdd
+	(*NodeRemove)(nil),                    // 216: quorate.cluster.v1.NodeRemove
+	(*NodeLeave)(nil),                     // 217: quorate.cluster.v1.NodeLeave
+	(*NodeSet)(nil),                       // 218: quorate.cluster.v1.NodeSet
+	(*NodeDown)(nil),                      // 219: quorate.cluster.v1.NodeDown
+	(*FenceProof)(nil),                    // 220: quorate.cluster.v1.FenceProof
+	(*PowerSet)(nil),                      // 221: quorate.cluster.v1.PowerSet
+	(*PowerCut)(nil),                      // 222: quorate.cluster.v1.PowerCut
+	(*PowerFailed)(nil),                   // 223: quorate.cluster.v1.PowerFailed
+	(*PowerRestored)(nil),                 // 224: quorate.cluster.v1.PowerRestored
+	(*NodeUp)(nil),                        // 225: quorate.cluster.v1.NodeUp
+	(*NodeReport)(nil),                    // 226: quorate.cluster.v1.NodeReport
+	(*DiskAdd)(nil),                       // 227: quorate.cluster.v1.DiskAdd
+	(*DiskClaim)(nil),                     // 228: quorate.cluster.v1.DiskClaim
+	(*PortalAdd)(nil),                     // 229: quorate.cluster.v1.PortalAdd
+	(*PortalRemove)(nil),                  // 230: quorate.cluster.v1.PortalRemove
+	(*DiskRemove)(nil),                    // 231: quorate.cluster.v1.DiskRemove
+	(*QuorumSet)(nil),                     // 232: quorate.cluster.v1.QuorumSet
+	(*WitnessHosted)(nil),                 // 233: quorate.cluster.v1.WitnessHosted
+	(*WitnessDropped)(nil),                // 234: quorate.cluster.v1.WitnessDropped
+	(*CsvEnable)(nil),                     // 235: quorate.cluster.v1.CsvEnable
+	(*VolumeAdd)(nil),                     // 236: quorate.cluster.v1.VolumeAdd
+	(*VolumeAssign)(nil),                  // 237: quorate.cluster.v1.VolumeAssign
+	(*VolumeReport)(nil),                  // 238: quorate.cluster.v1.VolumeReport
+	(*VolumeMove)(nil),                    // 239: quorate.cluster.v1.VolumeMove
+	(*VolumeReleased)(nil),                // 240: quorate.cluster.v1.VolumeReleased
+	(*VolumeMaintenance)(nil),             // 241: quorate.cluster.v1.VolumeMaintenance
+	(*VolumeRemove)(nil),                  // 242: quorate.cluster.v1.VolumeRemove
+	(*VolumeRemoved)(nil),                 // 243: quorate.cluster.v1.VolumeRemoved
+	(*VolumeSet)(nil),                     // 244: quorate.cluster.v1.VolumeSet
+	(*VolumeUnmap)(nil),                   // 245: quorate.cluster.v1.VolumeUnmap
+	(*VolumeGrown)(nil),                   // 246: quorate.cluster.v1.VolumeGrown
+	(*GroupAdd)(nil),                      // 247: quorate.cluster.v1.GroupAdd
+	(*GroupPolicySet)(nil),                // 248: quorate.cluster.v1.GroupPolicySet
+	(*ResourceSet)(nil),                   // 249: quorate.cluster.v1.ResourceSet
+	(*ResourceRemove)(nil),                // 250: quorate.cluster.v1.ResourceRemove
+	(*GroupHealth)(nil),                   // 251: quorate.cluster.v1.GroupHealth
+	(*GroupAnswer)(nil),                   // 252: quorate.cluster.v1.GroupAnswer
+	(*AffinitySet)(nil),                   // 253: quorate.cluster.v1.AffinitySet
+	(*AffinityRemove)(nil),                // 254: quorate.cluster.v1.AffinityRemove
+	(*PlacementSet)(nil),                  // 255: quorate.cluster.v1.PlacementSet
+	(*QuarantineEnd)(nil),                 // 256: quorate.cluster.v1.QuarantineEnd
+	(*BalanceSet)(nil),                    // 257: quorate.cluster.v1.BalanceSet
+	(*NodeClassify)(nil),                  // 258: quorate.cluster.v1.NodeClassify
+	(*UpdateStart)(nil),                   // 259: quorate.cluster.v1.UpdateStart
+	(*UpdateAdvance)(nil),                 // 260: quorate.cluster.v1.UpdateAdvance
+	(*UpdateEnd)(nil),                     // 261: quorate.cluster.v1.UpdateEnd
+	(*UpdateResume)(nil),                  // 262: quorate.cluster.v1.UpdateResume
+	(*UpdateBegun)(nil),                   // 263: quorate.cluster.v1.UpdateBegun
+	(*UpdateRan)(nil),                     // 264: quorate.cluster.v1.UpdateRan
+	(*RoomReport)(nil),                    // 265: quorate.cluster.v1.RoomReport
+	(*GroupRemove)(nil),                   // 266: quorate.cluster.v1.GroupRemove
+	(*GroupDesire)(nil),                   // 267: quorate.cluster.v1.GroupDesire
+	(*GroupAssign)(nil),                   // 268: quorate.cluster.v1.GroupAssign
+	(*GroupReport)(nil),                   // 269: quorate.cluster.v1.GroupReport
+	(*GroupSave)(nil),                     // 270: quorate.cluster.v1.GroupSave
+	(*GroupSaved)(nil),                    // 271: quorate.cluster.v1.GroupSaved
+	(*GroupSaveEnd)(nil),                  // 272: quorate.cluster.v1.GroupSaveEnd
+	(*GroupResume)(nil),                   // 273: quorate.cluster.v1.GroupResume
+	(*GroupDiscard)(nil),                  // 274: quorate.cluster.v1.GroupDiscard
+	(*CheckpointCreate)(nil),              // 275: quorate.cluster.v1.CheckpointCreate
+	(*CheckpointRevert)(nil),              // 276: quorate.cluster.v1.CheckpointRevert
+	(*CheckpointDelete)(nil),              // 277: quorate.cluster.v1.CheckpointDelete
+	(*CheckpointsBegin)(nil),              // 278: quorate.cluster.v1.CheckpointsBegin
+	(*CheckpointsStep)(nil),               // 279: quorate.cluster.v1.CheckpointsStep
+	(*LayerMade)(nil),                     // 280: quorate.cluster.v1.LayerMade
+	(*CheckpointTaken)(nil),               // 281: quorate.cluster.v1.CheckpointTaken
+	(*CheckpointsEnd)(nil),                // 282: quorate.cluster.v1.CheckpointsEnd
+	(*CheckpointsAdopt)(nil),              // 283: quorate.cluster.v1.CheckpointsAdopt
+	(*Fill)(nil),                          // 284: quorate.cluster.v1.Fill
+	(*FillSource)(nil),                    // 285: quorate.cluster.v1.FillSource
+	(*ImportSource)(nil),                  // 286: quorate.cluster.v1.ImportSource
+	(*ImportImage)(nil),                   // 287: quorate.cluster.v1.ImportImage
+	(*FillProgress)(nil),                  // 288: quorate.cluster.v1.FillProgress
+	(*FillReport)(nil),                    // 289: quorate.cluster.v1.FillReport
+	(*CheckpointsWarn)(nil),               // 290: quorate.cluster.v1.CheckpointsWarn
+	(*GroupRename)(nil),                   // 291: quorate.cluster.v1.GroupRename
+	(*GroupMove)(nil),                     // 292: quorate.cluster.v1.GroupMove
+	(*MigrationStart)(nil),                // 293: quorate.cluster.v1.MigrationStart
+	(*MigrationBegin)(nil),                // 294: quorate.cluster.v1.MigrationBegin
+	(*MigrationSet)(nil),                  // 295: quorate.cluster.v1.MigrationSet
+	(*StorageMoveStart)(nil),              // 296: quorate.cluster.v1.StorageMoveStart
+	(*StorageMoveBegin)(nil),              // 297: quorate.cluster.v1.StorageMoveBegin
+	(*StorageMoveSwitch)(nil),             // 298: quorate.cluster.v1.StorageMoveSwitch
+	(*StorageMoveFail)(nil),               // 299: quorate.cluster.v1.StorageMoveFail
+	(*StorageMoveEnd)(nil),                // 300: quorate.cluster.v1.StorageMoveEnd
+	(*MigrationSwitch)(nil),               // 301: quorate.cluster.v1.MigrationSwitch
+	(*MigrationEnd)(nil),                  // 302: quorate.cluster.v1.MigrationEnd
+	(*MigrationCancel)(nil),               // 303: quorate.cluster.v1.MigrationCancel
+	(*Note)(nil),                          // 304: quorate.cluster.v1.Note
+	(*NetworkSet)(nil),                    // 305: quorate.cluster.v1.NetworkSet
+	(*MigrationOrder)(nil),                // 306: quorate.cluster.v1.MigrationOrder
+	(*PathsReport)(nil),                   // 307: quorate.cluster.v1.PathsReport
+	(*ClusterSet)(nil),                    // 308: quorate.cluster.v1.ClusterSet
+	(*ProfileReport)(nil),                 // 309: quorate.cluster.v1.ProfileReport
+	(*VirtualNetworkSet)(nil),             // 310: quorate.cluster.v1.VirtualNetworkSet
+	(*VlanList)(nil),                      // 311: quorate.cluster.v1.VlanList
+	(*KnownDirectory)(nil),                // 312: quorate.cluster.v1.KnownDirectory
+	(*NodeDisk)(nil),                      // 313: quorate.cluster.v1.NodeDisk
+	(*VirtualNetworkRemove)(nil),          // 314: quorate.cluster.v1.VirtualNetworkRemove
+	(*NodeDrain)(nil),                     // 315: quorate.cluster.v1.NodeDrain
+	(*NodeDrained)(nil),                   // 316: quorate.cluster.v1.NodeDrained
+	(*NodeResume)(nil),                    // 317: quorate.cluster.v1.NodeResume
+	(*DrainHold)(nil),                     // 318: quorate.cluster.v1.DrainHold
+	(*DrainWaits)(nil),                    // 319: quorate.cluster.v1.DrainWaits
+	(*NodeReturned)(nil),                  // 320: quorate.cluster.v1.NodeReturned
+	(*Disarm)(nil),                        // 321: quorate.cluster.v1.Disarm
+	(*DisarmLeft)(nil),                    // 322: quorate.cluster.v1.DisarmLeft
+	(*Arm)(nil),                           // 323: quorate.cluster.v1.Arm
+	(*NodeHeld)(nil),                      // 324: quorate.cluster.v1.NodeHeld
+	(*TrashSet)(nil),                      // 325: quorate.cluster.v1.TrashSet
+	(*MachineIdentity)(nil),               // 326: quorate.cluster.v1.MachineIdentity
+	(*GroupIdentify)(nil),                 // 327: quorate.cluster.v1.GroupIdentify
+	(*GroupVolumes)(nil),                  // 328: quorate.cluster.v1.GroupVolumes
+	(*Quota)(nil),                         // 329: quorate.cluster.v1.Quota
+	(*QuotaRemove)(nil),                   // 330: quorate.cluster.v1.QuotaRemove
+	(*QuotaReservation)(nil),              // 331: quorate.cluster.v1.QuotaReservation
+	(*QuotaRelease)(nil),                  // 332: quorate.cluster.v1.QuotaRelease
+	(*GroupFiles)(nil),                    // 333: quorate.cluster.v1.GroupFiles
+	nil,                                   // 334: quorate.cluster.v1.State.NodesEntry
+	nil,                                   // 335: quorate.cluster.v1.State.DisksEntry
+	nil,                                   // 336: quorate.cluster.v1.State.VolumesEntry
+	nil,                                   // 337: quorate.cluster.v1.State.GroupsEntry
+	nil,                                   // 338: quorate.cluster.v1.State.NetworksEntry
+	nil,                                   // 339: quorate.cluster.v1.State.VirtualNetworksEntry
+	nil,                                   // 340: quorate.cluster.v1.State.AffinitiesEntry
+	nil,                                   // 341: quorate.cluster.v1.State.NotifyEntry
+	nil,                                   // 342: quorate.cluster.v1.State.PeersEntry
+	nil,                                   // 343: quorate.cluster.v1.State.ReplicasEntry
+	nil,                                   // 344: quorate.cluster.v1.State.BackupTargetsEntry
+	nil,                                   // 345: quorate.cluster.v1.State.BackupSchedulesEntry
+	nil,                                   // 346: quorate.cluster.v1.State.TasksEntry
+	nil,                                   // 347: quorate.cluster.v1.State.AccountsEntry
+	nil,                                   // 348: quorate.cluster.v1.State.UserDirectoriesEntry
+	nil,                                   // 349: quorate.cluster.v1.State.SessionsEntry
+	nil,                                   // 350: quorate.cluster.v1.BackupSchedule.RemovedEntry
+	nil,                                   // 351: quorate.cluster.v1.Backups.LatestEntry
+	nil,                                   // 352: quorate.cluster.v1.Backups.FailedEntry
+	nil,                                   // 353: quorate.cluster.v1.Backups.CodedFailedEntry
+	nil,                                   // 354: quorate.cluster.v1.Backups.ChecksEntry
+	nil,                                   // 355: quorate.cluster.v1.NodeFindings.FilesEntry
+	nil,                                   // 356: quorate.cluster.v1.NodeFindings.CpuModelsEntry
+	nil,                                   // 357: quorate.cluster.v1.TargetCheck.LostPointsEntry
+	nil,                                   // 358: quorate.cluster.v1.ChecksReport.MachinesEntry
+	nil,                                   // 359: quorate.cluster.v1.ReplicaChecks.MachinesEntry
+	nil,                                   // 360: quorate.cluster.v1.VirtualNetwork.NodesEntry
+	nil,                                   // 361: quorate.cluster.v1.PowerSwitch.OptionsEntry
+	nil,                                   // 362: quorate.cluster.v1.Drain.SetbacksEntry
+	nil,                                   // 363: quorate.cluster.v1.Returning.SetbacksEntry
+	nil,                                   // 364: quorate.cluster.v1.Bridges.NetworksEntry
+	nil,                                   // 365: quorate.cluster.v1.Disk.NodeUrlsEntry
+	nil,                                   // 366: quorate.cluster.v1.Volume.StatusEntry
+	nil,                                   // 367: quorate.cluster.v1.Resource.SettingsEntry
+	nil,                                   // 368: quorate.cluster.v1.Shutdown.AwaitedEntry
+	nil,                                   // 369: quorate.cluster.v1.Fill.NamesEntry
+	nil,                                   // 370: quorate.cluster.v1.ImportSource.ImagesEntry
+	nil,                                   // 371: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	(*messagepb.Message)(nil),             // 372: quorate.Message
+	(*descriptorpb.FieldOptions)(nil),     // 373: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 374: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 375: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	54,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
-	323, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
-	111, // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
-	324, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
-	325, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
-	326, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
-	155, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
-	156, // 7: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
-	327, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
-	328, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
-	329, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
+	334, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
+	122, // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
+	335, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
+	336, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
+	337, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
+	166, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
+	167, // 7: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
+	338, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
+	339, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
+	340, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
 	51,  // 11: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
-	330, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
-	331, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
-	332, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
+	341, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
+	342, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
+	343, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
 	46,  // 15: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
 	47,  // 16: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
-	333, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
-	334, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
+	344, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
+	345, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
 	42,  // 19: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
 	39,  // 20: quorate.cluster.v1.State.backup_reporting:type_name -> quorate.cluster.v1.BackupReporting
-	335, // 21: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
+	346, // 21: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
 	27,  // 22: quorate.cluster.v1.State.claims:type_name -> quorate.cluster.v1.Task
 	27,  // 23: quorate.cluster.v1.State.ended_tasks:type_name -> quorate.cluster.v1.Task
 	29,  // 24: quorate.cluster.v1.State.leftovers:type_name -> quorate.cluster.v1.Leftover
-	301, // 25: quorate.cluster.v1.State.directories:type_name -> quorate.cluster.v1.KnownDirectory
-	336, // 26: quorate.cluster.v1.State.accounts:type_name -> quorate.cluster.v1.State.AccountsEntry
-	337, // 27: quorate.cluster.v1.State.user_directories:type_name -> quorate.cluster.v1.State.UserDirectoriesEntry
-	318, // 28: quorate.cluster.v1.State.quotas:type_name -> quorate.cluster.v1.Quota
-	320, // 29: quorate.cluster.v1.State.quota_reservations:type_name -> quorate.cluster.v1.QuotaReservation
+	312, // 25: quorate.cluster.v1.State.directories:type_name -> quorate.cluster.v1.KnownDirectory
+	347, // 26: quorate.cluster.v1.State.accounts:type_name -> quorate.cluster.v1.State.AccountsEntry
+	348, // 27: quorate.cluster.v1.State.user_directories:type_name -> quorate.cluster.v1.State.UserDirectoriesEntry
+	329, // 28: quorate.cluster.v1.State.quotas:type_name -> quorate.cluster.v1.Quota
+	331, // 29: quorate.cluster.v1.State.quota_reservations:type_name -> quorate.cluster.v1.QuotaReservation
 	69,  // 30: quorate.cluster.v1.State.sign_in_policy:type_name -> quorate.cluster.v1.SignInPolicy
-	338, // 31: quorate.cluster.v1.State.sessions:type_name -> quorate.cluster.v1.State.SessionsEntry
+	349, // 31: quorate.cluster.v1.State.sessions:type_name -> quorate.cluster.v1.State.SessionsEntry
 	75,  // 32: quorate.cluster.v1.State.console_key:type_name -> quorate.cluster.v1.ConsoleKey
-	0,   // 33: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
-	356, // 34: quorate.cluster.v1.Task.coded_detail:type_name -> quorate.Message
-	1,   // 35: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
-	356, // 36: quorate.cluster.v1.Task.coded_reason:type_name -> quorate.Message
-	27,  // 37: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
-	31,  // 38: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
-	32,  // 39: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	33,  // 40: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
-	155, // 41: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
-	35,  // 42: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
-	40,  // 43: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
-	339, // 44: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
-	37,  // 45: quorate.cluster.v1.BackupSchedule.verification:type_name -> quorate.cluster.v1.BackupVerification
-	356, // 46: quorate.cluster.v1.BackupCheck.coded_fault:type_name -> quorate.Message
-	42,  // 47: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
-	43,  // 48: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
-	340, // 49: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
-	341, // 50: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
-	342, // 51: quorate.cluster.v1.Backups.coded_failed:type_name -> quorate.cluster.v1.Backups.CodedFailedEntry
-	343, // 52: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
-	356, // 53: quorate.cluster.v1.BackupJob.coded_reason:type_name -> quorate.Message
-	2,   // 54: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
-	44,  // 55: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
-	356, // 56: quorate.cluster.v1.BackupAttempt.coded_interrupted:type_name -> quorate.Message
-	356, // 57: quorate.cluster.v1.Peer.coded_silent:type_name -> quorate.Message
-	45,  // 58: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
-	3,   // 59: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
-	44,  // 60: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
-	356, // 61: quorate.cluster.v1.Replica.coded_fault:type_name -> quorate.Message
-	3,   // 62: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
-	356, // 63: quorate.cluster.v1.FailoverRecord.coded_reason:type_name -> quorate.Message
-	50,  // 64: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
-	52,  // 65: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
-	50,  // 66: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
-	53,  // 67: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
-	12,  // 68: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
-	50,  // 69: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
-	50,  // 70: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
-	50,  // 71: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
-	50,  // 72: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
-	89,  // 73: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
-	88,  // 74: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
-	86,  // 75: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
-	87,  // 76: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
-	83,  // 77: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
-	81,  // 78: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
-	55,  // 79: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
-	138, // 80: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
-	56,  // 81: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
-	80,  // 82: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
-	4,   // 83: quorate.cluster.v1.Grant.role:type_name -> quorate.cluster.v1.UserRole
-	59,  // 84: quorate.cluster.v1.Account.second_factor:type_name -> quorate.cluster.v1.SecondFactor
-	57,  // 85: quorate.cluster.v1.Account.grants:type_name -> quorate.cluster.v1.Grant
-	61,  // 86: quorate.cluster.v1.UserDirectory.ldap:type_name -> quorate.cluster.v1.LdapSettings
-	62,  // 87: quorate.cluster.v1.UserDirectory.oidc:type_name -> quorate.cluster.v1.OidcSettings
-	63,  // 88: quorate.cluster.v1.UserDirectory.groups:type_name -> quorate.cluster.v1.DirectoryGroup
-	57,  // 89: quorate.cluster.v1.DirectoryGroup.grants:type_name -> quorate.cluster.v1.Grant
-	58,  // 90: quorate.cluster.v1.AccountAdd.account:type_name -> quorate.cluster.v1.Account
-	57,  // 91: quorate.cluster.v1.AccountSet.grants:type_name -> quorate.cluster.v1.Grant
-	59,  // 92: quorate.cluster.v1.AccountSet.second_factor:type_name -> quorate.cluster.v1.SecondFactor
-	58,  // 93: quorate.cluster.v1.AccountSignIn.account:type_name -> quorate.cluster.v1.Account
-	4,   // 94: quorate.cluster.v1.SignInPolicy.second_factor_from:type_name -> quorate.cluster.v1.UserRole
-	69,  // 95: quorate.cluster.v1.SignInPolicySet.policy:type_name -> quorate.cluster.v1.SignInPolicy
-	71,  // 96: quorate.cluster.v1.UserSessions.open:type_name -> quorate.cluster.v1.Session
-	71,  // 97: quorate.cluster.v1.SessionsSeen.sessions:type_name -> quorate.cluster.v1.Session
-	356, // 98: quorate.cluster.v1.AccountRecheck.coded_reason:type_name -> quorate.Message
-	60,  // 99: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
-	63,  // 100: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
-	4,   // 101: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
-	57,  // 102: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
-	5,   // 103: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
-	356, // 104: quorate.cluster.v1.Update.coded_why:type_name -> quorate.Message
-	11,  // 105: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
-	82,  // 106: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
-	6,   // 107: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
-	7,   // 108: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
-	84,  // 109: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
-	85,  // 110: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
-	8,   // 111: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
-	90,  // 112: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
-	9,   // 113: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
-	344, // 114: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
-	99,  // 115: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	10,  // 116: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
-	110, // 117: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
-	100, // 118: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
-	98,  // 119: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
-	95,  // 120: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
-	97,  // 121: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
-	94,  // 122: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
-	345, // 123: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
-	11,  // 124: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	356, // 125: quorate.cluster.v1.Drain.coded_waits:type_name -> quorate.Message
-	346, // 126: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	356, // 127: quorate.cluster.v1.Setback.coded_why:type_name -> quorate.Message
-	347, // 128: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
-	108, // 129: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
-	106, // 130: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
-	105, // 131: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
-	104, // 132: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
-	103, // 133: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
-	102, // 134: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
-	101, // 135: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
-	107, // 136: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
-	348, // 137: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
-	12,  // 138: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
-	356, // 139: quorate.cluster.v1.Fence.coded_reason:type_name -> quorate.Message
-	109, // 140: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
-	13,  // 141: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
-	356, // 142: quorate.cluster.v1.Quorum.coded_why:type_name -> quorate.Message
-	14,  // 143: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
-	349, // 144: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
-	113, // 145: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
-	350, // 146: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
-	116, // 147: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
-	115, // 148: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
-	356, // 149: quorate.cluster.v1.VolumeStatus.coded_reason:type_name -> quorate.Message
-	119, // 150: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
-	118, // 151: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
-	15,  // 152: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
-	152, // 153: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
-	154, // 154: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
-	150, // 155: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
-	151, // 156: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
-	131, // 157: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
-	144, // 158: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
-	356, // 159: quorate.cluster.v1.Group.coded_not_saved:type_name -> quorate.Message
-	129, // 160: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	128, // 161: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
-	124, // 162: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
-	41,  // 163: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
-	122, // 164: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
-	123, // 165: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
-	153, // 166: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
-	145, // 167: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	315, // 168: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	132, // 169: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
-	136, // 170: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
-	17,  // 171: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
-	18,  // 172: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
-	18,  // 173: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
-	18,  // 174: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
-	356, // 175: quorate.cluster.v1.GuestHealth.coded_detail:type_name -> quorate.Message
-	18,  // 176: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
-	17,  // 177: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	351, // 178: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
-	125, // 179: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
-	126, // 180: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
-	356, // 181: quorate.cluster.v1.ResourceStatus.coded_detail:type_name -> quorate.Message
-	356, // 182: quorate.cluster.v1.ResourceStatus.coded_fault:type_name -> quorate.Message
-	356, // 183: quorate.cluster.v1.ResourceStatus.coded_unstopped:type_name -> quorate.Message
-	19,  // 184: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
-	20,  // 185: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
-	121, // 186: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
-	21,  // 187: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
-	0,   // 188: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
-	0,   // 189: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
-	0,   // 190: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
-	136, // 191: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
-	22,  // 192: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	352, // 193: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
-	22,  // 194: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	356, // 195: quorate.cluster.v1.SavedState.coded_fault:type_name -> quorate.Message
-	149, // 196: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
-	146, // 197: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
-	147, // 198: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	273, // 199: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
-	148, // 200: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
-	356, // 201: quorate.cluster.v1.Checkpoints.coded_failed_why:type_name -> quorate.Message
-	356, // 202: quorate.cluster.v1.Checkpoints.coded_fault:type_name -> quorate.Message
-	277, // 203: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
-	144, // 204: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
-	23,  // 205: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
-	356, // 206: quorate.cluster.v1.StorageMove.coded_reason:type_name -> quorate.Message
-	16,  // 207: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
-	356, // 208: quorate.cluster.v1.GroupStatus.coded_detail:type_name -> quorate.Message
-	151, // 209: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
-	127, // 210: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
-	153, // 211: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
-	153, // 212: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
-	24,  // 213: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
-	151, // 214: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
-	90,  // 215: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
-	356, // 216: quorate.cluster.v1.Event.coded_text:type_name -> quorate.Message
-	157, // 217: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
-	25,  // 218: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
-	356, // 219: quorate.cluster.v1.Result.coded_message:type_name -> quorate.Message
-	204, // 220: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
-	208, // 221: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
-	209, // 222: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
-	214, // 223: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
-	215, // 224: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
-	205, // 225: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
-	216, // 226: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
-	221, // 227: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
-	222, // 228: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
-	218, // 229: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
-	219, // 230: quorate.cluster.v1.Command.portal_remove:type_name -> quorate.cluster.v1.PortalRemove
-	220, // 231: quorate.cluster.v1.Command.disk_remove:type_name -> quorate.cluster.v1.DiskRemove
-	224, // 232: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
-	225, // 233: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
-	226, // 234: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
-	227, // 235: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
-	207, // 236: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
-	236, // 237: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
-	255, // 238: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
-	256, // 239: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
-	257, // 240: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
-	258, // 241: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
-	282, // 242: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
-	290, // 243: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
-	291, // 244: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
-	292, // 245: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
-	293, // 246: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
-	223, // 247: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
-	206, // 248: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
-	294, // 249: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
-	296, // 250: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
-	297, // 251: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
-	298, // 252: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
-	203, // 253: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
-	217, // 254: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
-	228, // 255: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
-	229, // 256: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
-	235, // 257: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
-	230, // 258: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
-	231, // 259: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
-	232, // 260: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
-	283, // 261: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
-	284, // 262: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
-	285, // 263: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
-	286, // 264: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
-	287, // 265: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
-	288, // 266: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
-	289, // 267: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
-	233, // 268: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
-	259, // 269: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
-	260, // 270: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
-	261, // 271: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
-	262, // 272: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
-	263, // 273: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
-	281, // 274: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
-	280, // 275: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
-	184, // 276: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
-	185, // 277: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
-	186, // 278: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
-	187, // 279: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
-	188, // 280: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
-	189, // 281: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
-	190, // 282: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
-	191, // 283: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
-	192, // 284: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
-	193, // 285: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
-	194, // 286: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
-	195, // 287: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
-	196, // 288: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
-	197, // 289: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
-	264, // 290: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
-	265, // 291: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
-	266, // 292: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
-	267, // 293: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
-	268, // 294: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
-	271, // 295: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
-	272, // 296: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
-	279, // 297: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
-	278, // 298: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
-	180, // 299: quorate.cluster.v1.Command.backup_checked:type_name -> quorate.cluster.v1.BackupChecked
-	181, // 300: quorate.cluster.v1.Command.backup_reporting_set:type_name -> quorate.cluster.v1.BackupReportingSet
-	182, // 301: quorate.cluster.v1.Command.backup_report:type_name -> quorate.cluster.v1.BackupReport
-	299, // 302: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
-	303, // 303: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
-	304, // 304: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
-	305, // 305: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
-	306, // 306: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
-	307, // 307: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
-	308, // 308: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
-	309, // 309: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
-	310, // 310: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
-	311, // 311: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
-	312, // 312: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
-	313, // 313: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
-	237, // 314: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
-	242, // 315: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
-	243, // 316: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
-	244, // 317: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
-	254, // 318: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
-	245, // 319: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
-	246, // 320: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
-	247, // 321: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
-	248, // 322: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
-	249, // 323: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
-	250, // 324: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
-	251, // 325: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
-	252, // 326: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
-	253, // 327: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
-	210, // 328: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
-	211, // 329: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
-	213, // 330: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
-	212, // 331: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
-	238, // 332: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
-	239, // 333: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
-	240, // 334: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
-	241, // 335: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
-	198, // 336: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
-	199, // 337: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
-	200, // 338: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
-	201, // 339: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
-	202, // 340: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
-	167, // 341: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
-	168, // 342: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
-	169, // 343: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
-	170, // 344: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
-	171, // 345: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
-	172, // 346: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
-	173, // 347: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
-	174, // 348: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
-	175, // 349: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
-	176, // 350: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
-	177, // 351: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
-	178, // 352: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
-	183, // 353: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
-	179, // 354: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
-	302, // 355: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
-	314, // 356: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
-	64,  // 357: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
-	65,  // 358: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
-	66,  // 359: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
-	67,  // 360: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
-	76,  // 361: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
-	77,  // 362: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
-	78,  // 363: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
-	79,  // 364: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
-	70,  // 365: quorate.cluster.v1.Command.sign_in_policy_set:type_name -> quorate.cluster.v1.SignInPolicySet
-	73,  // 366: quorate.cluster.v1.Command.sessions_seen:type_name -> quorate.cluster.v1.SessionsSeen
-	74,  // 367: quorate.cluster.v1.Command.access_end:type_name -> quorate.cluster.v1.AccessEnd
-	68,  // 368: quorate.cluster.v1.Command.account_wrong_codes:type_name -> quorate.cluster.v1.AccountWrongCodes
-	75,  // 369: quorate.cluster.v1.Command.console_key_set:type_name -> quorate.cluster.v1.ConsoleKey
-	133, // 370: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
-	134, // 371: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
-	318, // 372: quorate.cluster.v1.Command.quota_set:type_name -> quorate.cluster.v1.Quota
-	319, // 373: quorate.cluster.v1.Command.quota_remove:type_name -> quorate.cluster.v1.QuotaRemove
-	320, // 374: quorate.cluster.v1.Command.quota_reserve:type_name -> quorate.cluster.v1.QuotaReservation
-	321, // 375: quorate.cluster.v1.Command.quota_release:type_name -> quorate.cluster.v1.QuotaRelease
-	135, // 376: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
-	137, // 377: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
-	139, // 378: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
-	140, // 379: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
-	141, // 380: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
-	142, // 381: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
-	143, // 382: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
-	316, // 383: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
-	322, // 384: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
-	317, // 385: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
-	159, // 386: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
-	160, // 387: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
-	161, // 388: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
-	162, // 389: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
-	163, // 390: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
-	165, // 391: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
-	166, // 392: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
-	301, // 393: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
-	234, // 394: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
-	0,   // 395: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
-	356, // 396: quorate.cluster.v1.TaskBegin.coded_detail:type_name -> quorate.Message
-	356, // 397: quorate.cluster.v1.TaskEnd.coded_reason:type_name -> quorate.Message
-	164, // 398: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
-	30,  // 399: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
-	32,  // 400: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	34,  // 401: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	36,  // 402: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
-	44,  // 403: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	356, // 404: quorate.cluster.v1.BackupEnd.coded_reason:type_name -> quorate.Message
-	38,  // 405: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
-	39,  // 406: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
-	356, // 407: quorate.cluster.v1.BackupReport.coded_summary:type_name -> quorate.Message
-	44,  // 408: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	46,  // 409: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	45,  // 410: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	49,  // 411: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	356, // 412: quorate.cluster.v1.PeerHeard.coded_silent:type_name -> quorate.Message
-	49,  // 413: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	44,  // 414: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	356, // 415: quorate.cluster.v1.ReplicaReceive.coded_fault:type_name -> quorate.Message
-	356, // 416: quorate.cluster.v1.ReplicaLeave.coded_cancel:type_name -> quorate.Message
-	48,  // 417: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	80,  // 418: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	93,  // 419: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	356, // 420: quorate.cluster.v1.NodeDown.coded_reason:type_name -> quorate.Message
-	109, // 421: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	94,  // 422: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	356, // 423: quorate.cluster.v1.PowerCut.coded_reason:type_name -> quorate.Message
-	356, // 424: quorate.cluster.v1.PowerFailed.coded_why:type_name -> quorate.Message
-	100, // 425: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	99,  // 426: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	112, // 427: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	113, // 428: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	13,  // 429: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	356, // 430: quorate.cluster.v1.QuorumSet.coded_why:type_name -> quorate.Message
-	356, // 431: quorate.cluster.v1.VolumeAssign.coded_reason:type_name -> quorate.Message
-	117, // 432: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	115, // 433: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
-	356, // 434: quorate.cluster.v1.VolumeMove.coded_reason:type_name -> quorate.Message
-	120, // 435: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	145, // 436: quorate.cluster.v1.GroupAdd.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	129, // 437: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	124, // 438: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	122, // 439: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	17,  // 440: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	356, // 441: quorate.cluster.v1.GroupAnswer.coded_why:type_name -> quorate.Message
-	130, // 442: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	86,  // 443: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	83,  // 444: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	81,  // 445: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 446: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 447: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	356, // 448: quorate.cluster.v1.UpdateEnd.coded_why:type_name -> quorate.Message
-	356, // 449: quorate.cluster.v1.UpdateRan.coded_fault:type_name -> quorate.Message
-	87,  // 450: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	15,  // 451: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	153, // 452: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	356, // 453: quorate.cluster.v1.GroupAssign.coded_reason:type_name -> quorate.Message
-	152, // 454: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	149, // 455: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	356, // 456: quorate.cluster.v1.GroupSaveEnd.coded_reason:type_name -> quorate.Message
-	269, // 457: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	270, // 458: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	147, // 459: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	144, // 460: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	356, // 461: quorate.cluster.v1.CheckpointsEnd.coded_fault:type_name -> quorate.Message
-	145, // 462: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	274, // 463: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
-	353, // 464: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
-	275, // 465: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
-	354, // 466: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
-	356, // 467: quorate.cluster.v1.FillProgress.coded_fault:type_name -> quorate.Message
-	277, // 468: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
-	356, // 469: quorate.cluster.v1.GroupMove.coded_reason:type_name -> quorate.Message
-	90,  // 470: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	356, // 471: quorate.cluster.v1.MigrationStart.coded_balance:type_name -> quorate.Message
-	89,  // 472: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	356, // 473: quorate.cluster.v1.StorageMoveFail.coded_reason:type_name -> quorate.Message
-	356, // 474: quorate.cluster.v1.MigrationEnd.coded_reason:type_name -> quorate.Message
-	356, // 475: quorate.cluster.v1.MigrationCancel.coded_reason:type_name -> quorate.Message
-	356, // 476: quorate.cluster.v1.Note.coded_text:type_name -> quorate.Message
-	9,   // 477: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	295, // 478: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	98,  // 479: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	355, // 480: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	300, // 481: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 482: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	356, // 483: quorate.cluster.v1.DrainWaits.coded_why:type_name -> quorate.Message
-	356, // 484: quorate.cluster.v1.NodeHeld.coded_reason:type_name -> quorate.Message
-	315, // 485: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	19,  // 486: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
-	93,  // 487: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	112, // 488: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	114, // 489: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	120, // 490: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	91,  // 491: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	92,  // 492: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	130, // 493: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	30,  // 494: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	45,  // 495: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	48,  // 496: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	34,  // 497: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	36,  // 498: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	28,  // 499: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	58,  // 500: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
-	60,  // 501: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
-	72,  // 502: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
-	44,  // 503: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	356, // 504: quorate.cluster.v1.Backups.CodedFailedEntry.value:type_name -> quorate.Message
-	38,  // 505: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
-	96,  // 506: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	96,  // 507: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	117, // 508: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	276, // 509: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
-	357, // 510: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	357, // 511: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	357, // 512: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	358, // 513: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	358, // 514: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	359, // 515: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	516, // [516:516] is the sub-list for method output_type
-	516, // [516:516] is the sub-list for method input_type
-	516, // [516:516] is the sub-list for extension type_name
-	510, // [510:516] is the sub-list for extension extendee
-	0,   // [0:510] is the sub-list for field type_name
+	97,  // 33: quorate.cluster.v1.State.acknowledgements:type_name -> quorate.cluster.v1.Acknowledgement
+	0,   // 34: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
+	372, // 35: quorate.cluster.v1.Task.coded_detail:type_name -> quorate.Message
+	1,   // 36: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
+	372, // 37: quorate.cluster.v1.Task.coded_reason:type_name -> quorate.Message
+	27,  // 38: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
+	31,  // 39: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
+	32,  // 40: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	33,  // 41: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
+	166, // 42: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
+	35,  // 43: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
+	40,  // 44: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
+	350, // 45: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
+	37,  // 46: quorate.cluster.v1.BackupSchedule.verification:type_name -> quorate.cluster.v1.BackupVerification
+	372, // 47: quorate.cluster.v1.BackupCheck.coded_fault:type_name -> quorate.Message
+	42,  // 48: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
+	43,  // 49: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
+	351, // 50: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
+	352, // 51: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
+	353, // 52: quorate.cluster.v1.Backups.coded_failed:type_name -> quorate.cluster.v1.Backups.CodedFailedEntry
+	354, // 53: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
+	372, // 54: quorate.cluster.v1.BackupJob.coded_reason:type_name -> quorate.Message
+	2,   // 55: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
+	44,  // 56: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
+	372, // 57: quorate.cluster.v1.BackupAttempt.coded_interrupted:type_name -> quorate.Message
+	372, // 58: quorate.cluster.v1.Peer.coded_silent:type_name -> quorate.Message
+	45,  // 59: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
+	3,   // 60: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
+	44,  // 61: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
+	372, // 62: quorate.cluster.v1.Replica.coded_fault:type_name -> quorate.Message
+	93,  // 63: quorate.cluster.v1.Replica.check:type_name -> quorate.cluster.v1.ReplicaCheck
+	3,   // 64: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
+	372, // 65: quorate.cluster.v1.FailoverRecord.coded_reason:type_name -> quorate.Message
+	50,  // 66: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
+	52,  // 67: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
+	50,  // 68: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
+	53,  // 69: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
+	12,  // 70: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
+	50,  // 71: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
+	50,  // 72: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
+	50,  // 73: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
+	50,  // 74: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
+	100, // 75: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
+	99,  // 76: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
+	86,  // 77: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
+	87,  // 78: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
+	83,  // 79: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
+	81,  // 80: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
+	55,  // 81: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
+	149, // 82: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
+	56,  // 83: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
+	80,  // 84: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
+	4,   // 85: quorate.cluster.v1.Grant.role:type_name -> quorate.cluster.v1.UserRole
+	59,  // 86: quorate.cluster.v1.Account.second_factor:type_name -> quorate.cluster.v1.SecondFactor
+	57,  // 87: quorate.cluster.v1.Account.grants:type_name -> quorate.cluster.v1.Grant
+	61,  // 88: quorate.cluster.v1.UserDirectory.ldap:type_name -> quorate.cluster.v1.LdapSettings
+	62,  // 89: quorate.cluster.v1.UserDirectory.oidc:type_name -> quorate.cluster.v1.OidcSettings
+	63,  // 90: quorate.cluster.v1.UserDirectory.groups:type_name -> quorate.cluster.v1.DirectoryGroup
+	57,  // 91: quorate.cluster.v1.DirectoryGroup.grants:type_name -> quorate.cluster.v1.Grant
+	58,  // 92: quorate.cluster.v1.AccountAdd.account:type_name -> quorate.cluster.v1.Account
+	57,  // 93: quorate.cluster.v1.AccountSet.grants:type_name -> quorate.cluster.v1.Grant
+	59,  // 94: quorate.cluster.v1.AccountSet.second_factor:type_name -> quorate.cluster.v1.SecondFactor
+	58,  // 95: quorate.cluster.v1.AccountSignIn.account:type_name -> quorate.cluster.v1.Account
+	4,   // 96: quorate.cluster.v1.SignInPolicy.second_factor_from:type_name -> quorate.cluster.v1.UserRole
+	69,  // 97: quorate.cluster.v1.SignInPolicySet.policy:type_name -> quorate.cluster.v1.SignInPolicy
+	71,  // 98: quorate.cluster.v1.UserSessions.open:type_name -> quorate.cluster.v1.Session
+	71,  // 99: quorate.cluster.v1.SessionsSeen.sessions:type_name -> quorate.cluster.v1.Session
+	372, // 100: quorate.cluster.v1.AccountRecheck.coded_reason:type_name -> quorate.Message
+	60,  // 101: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
+	63,  // 102: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
+	4,   // 103: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
+	57,  // 104: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
+	5,   // 105: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
+	372, // 106: quorate.cluster.v1.Update.coded_why:type_name -> quorate.Message
+	11,  // 107: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
+	82,  // 108: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
+	6,   // 109: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
+	7,   // 110: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
+	84,  // 111: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
+	85,  // 112: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
+	8,   // 113: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
+	89,  // 114: quorate.cluster.v1.NodeChecks.found:type_name -> quorate.cluster.v1.NodeFindings
+	355, // 115: quorate.cluster.v1.NodeFindings.files:type_name -> quorate.cluster.v1.NodeFindings.FilesEntry
+	356, // 116: quorate.cluster.v1.NodeFindings.cpu_models:type_name -> quorate.cluster.v1.NodeFindings.CpuModelsEntry
+	90,  // 117: quorate.cluster.v1.NodeFindings.targets:type_name -> quorate.cluster.v1.TargetCheck
+	91,  // 118: quorate.cluster.v1.NodeFindings.certificates:type_name -> quorate.cluster.v1.CertificateCheck
+	372, // 119: quorate.cluster.v1.TargetCheck.coded_fault:type_name -> quorate.Message
+	357, // 120: quorate.cluster.v1.TargetCheck.lost_points:type_name -> quorate.cluster.v1.TargetCheck.LostPointsEntry
+	372, // 121: quorate.cluster.v1.MachineCheck.coded_fault:type_name -> quorate.Message
+	372, // 122: quorate.cluster.v1.ReplicaCheck.coded_fault:type_name -> quorate.Message
+	89,  // 123: quorate.cluster.v1.ChecksReport.found:type_name -> quorate.cluster.v1.NodeFindings
+	358, // 124: quorate.cluster.v1.ChecksReport.machines:type_name -> quorate.cluster.v1.ChecksReport.MachinesEntry
+	359, // 125: quorate.cluster.v1.ReplicaChecks.machines:type_name -> quorate.cluster.v1.ReplicaChecks.MachinesEntry
+	101, // 126: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
+	9,   // 127: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
+	360, // 128: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
+	110, // 129: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	10,  // 130: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
+	121, // 131: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
+	111, // 132: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
+	109, // 133: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
+	106, // 134: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
+	108, // 135: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
+	105, // 136: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
+	88,  // 137: quorate.cluster.v1.Node.checks:type_name -> quorate.cluster.v1.NodeChecks
+	361, // 138: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
+	11,  // 139: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
+	372, // 140: quorate.cluster.v1.Drain.coded_waits:type_name -> quorate.Message
+	362, // 141: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
+	372, // 142: quorate.cluster.v1.Setback.coded_why:type_name -> quorate.Message
+	363, // 143: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
+	119, // 144: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
+	117, // 145: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
+	116, // 146: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
+	115, // 147: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
+	114, // 148: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
+	113, // 149: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
+	112, // 150: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
+	118, // 151: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
+	364, // 152: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
+	12,  // 153: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
+	372, // 154: quorate.cluster.v1.Fence.coded_reason:type_name -> quorate.Message
+	120, // 155: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
+	13,  // 156: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
+	372, // 157: quorate.cluster.v1.Quorum.coded_why:type_name -> quorate.Message
+	14,  // 158: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
+	365, // 159: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
+	124, // 160: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
+	366, // 161: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
+	127, // 162: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
+	126, // 163: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
+	372, // 164: quorate.cluster.v1.VolumeStatus.coded_reason:type_name -> quorate.Message
+	130, // 165: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
+	129, // 166: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
+	15,  // 167: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
+	163, // 168: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
+	165, // 169: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
+	161, // 170: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
+	162, // 171: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
+	142, // 172: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
+	155, // 173: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
+	372, // 174: quorate.cluster.v1.Group.coded_not_saved:type_name -> quorate.Message
+	140, // 175: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	139, // 176: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
+	135, // 177: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
+	41,  // 178: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
+	133, // 179: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
+	134, // 180: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
+	164, // 181: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
+	156, // 182: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	326, // 183: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	143, // 184: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
+	147, // 185: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
+	92,  // 186: quorate.cluster.v1.Group.check:type_name -> quorate.cluster.v1.MachineCheck
+	17,  // 187: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
+	18,  // 188: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
+	18,  // 189: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
+	18,  // 190: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
+	372, // 191: quorate.cluster.v1.GuestHealth.coded_detail:type_name -> quorate.Message
+	18,  // 192: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
+	17,  // 193: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	367, // 194: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
+	136, // 195: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
+	137, // 196: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
+	372, // 197: quorate.cluster.v1.ResourceStatus.coded_detail:type_name -> quorate.Message
+	372, // 198: quorate.cluster.v1.ResourceStatus.coded_fault:type_name -> quorate.Message
+	372, // 199: quorate.cluster.v1.ResourceStatus.coded_unstopped:type_name -> quorate.Message
+	19,  // 200: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
+	20,  // 201: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
+	132, // 202: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
+	21,  // 203: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
+	0,   // 204: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 205: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 206: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
+	147, // 207: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
+	22,  // 208: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	368, // 209: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
+	22,  // 210: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	372, // 211: quorate.cluster.v1.SavedState.coded_fault:type_name -> quorate.Message
+	160, // 212: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
+	157, // 213: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
+	158, // 214: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	284, // 215: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
+	159, // 216: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
+	372, // 217: quorate.cluster.v1.Checkpoints.coded_failed_why:type_name -> quorate.Message
+	372, // 218: quorate.cluster.v1.Checkpoints.coded_fault:type_name -> quorate.Message
+	288, // 219: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
+	155, // 220: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
+	23,  // 221: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
+	372, // 222: quorate.cluster.v1.StorageMove.coded_reason:type_name -> quorate.Message
+	16,  // 223: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
+	372, // 224: quorate.cluster.v1.GroupStatus.coded_detail:type_name -> quorate.Message
+	162, // 225: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
+	138, // 226: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
+	164, // 227: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
+	164, // 228: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
+	24,  // 229: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
+	162, // 230: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
+	101, // 231: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
+	372, // 232: quorate.cluster.v1.Event.coded_text:type_name -> quorate.Message
+	168, // 233: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
+	25,  // 234: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
+	372, // 235: quorate.cluster.v1.Result.coded_message:type_name -> quorate.Message
+	215, // 236: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
+	219, // 237: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
+	220, // 238: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
+	225, // 239: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
+	226, // 240: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
+	216, // 241: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
+	227, // 242: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
+	232, // 243: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
+	233, // 244: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
+	229, // 245: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
+	230, // 246: quorate.cluster.v1.Command.portal_remove:type_name -> quorate.cluster.v1.PortalRemove
+	231, // 247: quorate.cluster.v1.Command.disk_remove:type_name -> quorate.cluster.v1.DiskRemove
+	235, // 248: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
+	236, // 249: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
+	237, // 250: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
+	238, // 251: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
+	218, // 252: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
+	247, // 253: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
+	266, // 254: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
+	267, // 255: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
+	268, // 256: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
+	269, // 257: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
+	293, // 258: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
+	301, // 259: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
+	302, // 260: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
+	303, // 261: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
+	304, // 262: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
+	234, // 263: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
+	217, // 264: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
+	305, // 265: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
+	307, // 266: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
+	308, // 267: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
+	309, // 268: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
+	214, // 269: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
+	228, // 270: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
+	239, // 271: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
+	240, // 272: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
+	246, // 273: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
+	241, // 274: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
+	242, // 275: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
+	243, // 276: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
+	294, // 277: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
+	295, // 278: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
+	296, // 279: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
+	297, // 280: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
+	298, // 281: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
+	299, // 282: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
+	300, // 283: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
+	244, // 284: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
+	270, // 285: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
+	271, // 286: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
+	272, // 287: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
+	273, // 288: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
+	274, // 289: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
+	292, // 290: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
+	291, // 291: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
+	195, // 292: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
+	196, // 293: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
+	197, // 294: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
+	198, // 295: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
+	199, // 296: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
+	200, // 297: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
+	201, // 298: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
+	202, // 299: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
+	203, // 300: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
+	204, // 301: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
+	205, // 302: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
+	206, // 303: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
+	207, // 304: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
+	208, // 305: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
+	275, // 306: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
+	276, // 307: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
+	277, // 308: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
+	278, // 309: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
+	279, // 310: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
+	282, // 311: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
+	283, // 312: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
+	290, // 313: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
+	289, // 314: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
+	191, // 315: quorate.cluster.v1.Command.backup_checked:type_name -> quorate.cluster.v1.BackupChecked
+	192, // 316: quorate.cluster.v1.Command.backup_reporting_set:type_name -> quorate.cluster.v1.BackupReportingSet
+	193, // 317: quorate.cluster.v1.Command.backup_report:type_name -> quorate.cluster.v1.BackupReport
+	310, // 318: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
+	314, // 319: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
+	315, // 320: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
+	316, // 321: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
+	317, // 322: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
+	318, // 323: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
+	319, // 324: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
+	320, // 325: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
+	321, // 326: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
+	322, // 327: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
+	323, // 328: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
+	324, // 329: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
+	248, // 330: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
+	253, // 331: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
+	254, // 332: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
+	255, // 333: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
+	265, // 334: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
+	256, // 335: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
+	257, // 336: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
+	258, // 337: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
+	259, // 338: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
+	260, // 339: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
+	261, // 340: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
+	262, // 341: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
+	263, // 342: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
+	264, // 343: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
+	221, // 344: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
+	222, // 345: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
+	224, // 346: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
+	223, // 347: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
+	249, // 348: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
+	250, // 349: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
+	251, // 350: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
+	252, // 351: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
+	209, // 352: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
+	210, // 353: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
+	211, // 354: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
+	212, // 355: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
+	213, // 356: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
+	178, // 357: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
+	179, // 358: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
+	180, // 359: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
+	181, // 360: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
+	182, // 361: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
+	183, // 362: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
+	184, // 363: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
+	185, // 364: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
+	186, // 365: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
+	187, // 366: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
+	188, // 367: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
+	189, // 368: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
+	194, // 369: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
+	190, // 370: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
+	313, // 371: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
+	325, // 372: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
+	64,  // 373: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
+	65,  // 374: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
+	66,  // 375: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
+	67,  // 376: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
+	76,  // 377: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
+	77,  // 378: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
+	78,  // 379: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
+	79,  // 380: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
+	70,  // 381: quorate.cluster.v1.Command.sign_in_policy_set:type_name -> quorate.cluster.v1.SignInPolicySet
+	73,  // 382: quorate.cluster.v1.Command.sessions_seen:type_name -> quorate.cluster.v1.SessionsSeen
+	74,  // 383: quorate.cluster.v1.Command.access_end:type_name -> quorate.cluster.v1.AccessEnd
+	68,  // 384: quorate.cluster.v1.Command.account_wrong_codes:type_name -> quorate.cluster.v1.AccountWrongCodes
+	75,  // 385: quorate.cluster.v1.Command.console_key_set:type_name -> quorate.cluster.v1.ConsoleKey
+	144, // 386: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
+	145, // 387: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
+	94,  // 388: quorate.cluster.v1.Command.checks_report:type_name -> quorate.cluster.v1.ChecksReport
+	95,  // 389: quorate.cluster.v1.Command.checks_age:type_name -> quorate.cluster.v1.ChecksAge
+	96,  // 390: quorate.cluster.v1.Command.replica_checks:type_name -> quorate.cluster.v1.ReplicaChecks
+	97,  // 391: quorate.cluster.v1.Command.acknowledge:type_name -> quorate.cluster.v1.Acknowledgement
+	98,  // 392: quorate.cluster.v1.Command.acknowledgement_remove:type_name -> quorate.cluster.v1.AcknowledgementRemove
+	329, // 393: quorate.cluster.v1.Command.quota_set:type_name -> quorate.cluster.v1.Quota
+	330, // 394: quorate.cluster.v1.Command.quota_remove:type_name -> quorate.cluster.v1.QuotaRemove
+	331, // 395: quorate.cluster.v1.Command.quota_reserve:type_name -> quorate.cluster.v1.QuotaReservation
+	332, // 396: quorate.cluster.v1.Command.quota_release:type_name -> quorate.cluster.v1.QuotaRelease
+	146, // 397: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
+	148, // 398: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
+	150, // 399: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
+	151, // 400: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
+	152, // 401: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
+	153, // 402: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
+	154, // 403: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
+	327, // 404: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
+	333, // 405: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
+	328, // 406: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
+	170, // 407: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
+	171, // 408: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
+	172, // 409: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
+	173, // 410: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
+	174, // 411: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
+	176, // 412: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
+	177, // 413: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
+	312, // 414: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
+	245, // 415: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
+	0,   // 416: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
+	372, // 417: quorate.cluster.v1.TaskBegin.coded_detail:type_name -> quorate.Message
+	372, // 418: quorate.cluster.v1.TaskEnd.coded_reason:type_name -> quorate.Message
+	175, // 419: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
+	30,  // 420: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
+	32,  // 421: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	34,  // 422: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 423: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	44,  // 424: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
+	372, // 425: quorate.cluster.v1.BackupEnd.coded_reason:type_name -> quorate.Message
+	38,  // 426: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
+	39,  // 427: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
+	372, // 428: quorate.cluster.v1.BackupReport.coded_summary:type_name -> quorate.Message
+	44,  // 429: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	46,  // 430: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	45,  // 431: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	49,  // 432: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	372, // 433: quorate.cluster.v1.PeerHeard.coded_silent:type_name -> quorate.Message
+	49,  // 434: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	44,  // 435: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	372, // 436: quorate.cluster.v1.ReplicaReceive.coded_fault:type_name -> quorate.Message
+	372, // 437: quorate.cluster.v1.ReplicaLeave.coded_cancel:type_name -> quorate.Message
+	48,  // 438: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	80,  // 439: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	104, // 440: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	372, // 441: quorate.cluster.v1.NodeDown.coded_reason:type_name -> quorate.Message
+	120, // 442: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	105, // 443: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	372, // 444: quorate.cluster.v1.PowerCut.coded_reason:type_name -> quorate.Message
+	372, // 445: quorate.cluster.v1.PowerFailed.coded_why:type_name -> quorate.Message
+	111, // 446: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	110, // 447: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	123, // 448: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	124, // 449: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	13,  // 450: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	372, // 451: quorate.cluster.v1.QuorumSet.coded_why:type_name -> quorate.Message
+	372, // 452: quorate.cluster.v1.VolumeAssign.coded_reason:type_name -> quorate.Message
+	128, // 453: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	126, // 454: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
+	372, // 455: quorate.cluster.v1.VolumeMove.coded_reason:type_name -> quorate.Message
+	131, // 456: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	156, // 457: quorate.cluster.v1.GroupAdd.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	140, // 458: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	135, // 459: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	133, // 460: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	17,  // 461: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	372, // 462: quorate.cluster.v1.GroupAnswer.coded_why:type_name -> quorate.Message
+	141, // 463: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	86,  // 464: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	83,  // 465: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	81,  // 466: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 467: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 468: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	372, // 469: quorate.cluster.v1.UpdateEnd.coded_why:type_name -> quorate.Message
+	372, // 470: quorate.cluster.v1.UpdateRan.coded_fault:type_name -> quorate.Message
+	87,  // 471: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	15,  // 472: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	164, // 473: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	372, // 474: quorate.cluster.v1.GroupAssign.coded_reason:type_name -> quorate.Message
+	163, // 475: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	160, // 476: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	372, // 477: quorate.cluster.v1.GroupSaveEnd.coded_reason:type_name -> quorate.Message
+	280, // 478: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	281, // 479: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	158, // 480: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	155, // 481: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	372, // 482: quorate.cluster.v1.CheckpointsEnd.coded_fault:type_name -> quorate.Message
+	156, // 483: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	285, // 484: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
+	369, // 485: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
+	286, // 486: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
+	370, // 487: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
+	372, // 488: quorate.cluster.v1.FillProgress.coded_fault:type_name -> quorate.Message
+	288, // 489: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
+	372, // 490: quorate.cluster.v1.GroupMove.coded_reason:type_name -> quorate.Message
+	101, // 491: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	372, // 492: quorate.cluster.v1.MigrationStart.coded_balance:type_name -> quorate.Message
+	100, // 493: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	372, // 494: quorate.cluster.v1.StorageMoveFail.coded_reason:type_name -> quorate.Message
+	372, // 495: quorate.cluster.v1.MigrationEnd.coded_reason:type_name -> quorate.Message
+	372, // 496: quorate.cluster.v1.MigrationCancel.coded_reason:type_name -> quorate.Message
+	372, // 497: quorate.cluster.v1.Note.coded_text:type_name -> quorate.Message
+	9,   // 498: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	306, // 499: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	109, // 500: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	371, // 501: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	311, // 502: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 503: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	372, // 504: quorate.cluster.v1.DrainWaits.coded_why:type_name -> quorate.Message
+	372, // 505: quorate.cluster.v1.NodeHeld.coded_reason:type_name -> quorate.Message
+	326, // 506: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	19,  // 507: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
+	104, // 508: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	123, // 509: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	125, // 510: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	131, // 511: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	102, // 512: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	103, // 513: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	141, // 514: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	30,  // 515: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	45,  // 516: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	48,  // 517: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	34,  // 518: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 519: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	28,  // 520: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	58,  // 521: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
+	60,  // 522: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
+	72,  // 523: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
+	44,  // 524: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	372, // 525: quorate.cluster.v1.Backups.CodedFailedEntry.value:type_name -> quorate.Message
+	38,  // 526: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
+	92,  // 527: quorate.cluster.v1.ChecksReport.MachinesEntry.value:type_name -> quorate.cluster.v1.MachineCheck
+	93,  // 528: quorate.cluster.v1.ReplicaChecks.MachinesEntry.value:type_name -> quorate.cluster.v1.ReplicaCheck
+	107, // 529: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	107, // 530: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	128, // 531: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	287, // 532: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
+	373, // 533: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	373, // 534: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	373, // 535: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	374, // 536: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	374, // 537: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	375, // 538: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	539, // [539:539] is the sub-list for method output_type
+	539, // [539:539] is the sub-list for method input_type
+	539, // [539:539] is the sub-list for extension type_name
+	533, // [533:539] is the sub-list for extension extendee
+	0,   // [0:533] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
@@ -30177,11 +31240,13 @@ func file_cluster_clusterpb_cluster_proto_init() {
 	if File_cluster_clusterpb_cluster_proto != nil {
 		return
 	}
+	file_cluster_clusterpb_cluster_proto_msgTypes[19].OneofWrappers = []any{}
 	file_cluster_clusterpb_cluster_proto_msgTypes[28].OneofWrappers = []any{}
 	file_cluster_clusterpb_cluster_proto_msgTypes[39].OneofWrappers = []any{}
 	file_cluster_clusterpb_cluster_proto_msgTypes[43].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[64].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[132].OneofWrappers = []any{
+	file_cluster_clusterpb_cluster_proto_msgTypes[70].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[75].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[143].OneofWrappers = []any{
 		(*Command_NodeAdd)(nil),
 		(*Command_NodeDown)(nil),
 		(*Command_FenceProof)(nil),
@@ -30334,6 +31399,11 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*Command_ConsoleKeySet)(nil),
 		(*Command_GroupControl)(nil),
 		(*Command_GroupControlEnd)(nil),
+		(*Command_ChecksReport)(nil),
+		(*Command_ChecksAge)(nil),
+		(*Command_ReplicaChecks)(nil),
+		(*Command_Acknowledge)(nil),
+		(*Command_AcknowledgementRemove)(nil),
 		(*Command_QuotaSet)(nil),
 		(*Command_QuotaRemove)(nil),
 		(*Command_QuotaReserve)(nil),
@@ -30358,24 +31428,24 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*Command_DirectorySeen)(nil),
 		(*Command_VolumeUnmap)(nil),
 	}
-	file_cluster_clusterpb_cluster_proto_msgTypes[160].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[201].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[242].OneofWrappers = []any{
+	file_cluster_clusterpb_cluster_proto_msgTypes[171].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[212].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[253].OneofWrappers = []any{
 		(*CheckpointsStep_LayerMade)(nil),
 		(*CheckpointsStep_Taken)(nil),
 		(*CheckpointsStep_Merged)(nil),
 		(*CheckpointsStep_Filled)(nil),
 	}
-	file_cluster_clusterpb_cluster_proto_msgTypes[271].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[273].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[292].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[282].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[284].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[303].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_clusterpb_cluster_proto_rawDesc), len(file_cluster_clusterpb_cluster_proto_rawDesc)),
 			NumEnums:      26,
-			NumMessages:   330,
+			NumMessages:   346,
 			NumExtensions: 6,
 			NumServices:   0,
 		},

@@ -51,6 +51,8 @@ var pagesOfCalls = map[string]string{
 	"RuleRemove":            "wizard rule-remove",
 	"Explain":               "/machine",
 	"Plan":                  "/what-if",
+	"ProblemAcknowledge":    "wizard acknowledge",
+	"ProblemUnacknowledge":  "wizard unacknowledge",
 	"QuotaList":             "/placement",
 	"QuotaSet":              "wizard quota",
 	"QuotaRemove":           "wizard quota-remove",

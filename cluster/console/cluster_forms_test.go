@@ -140,6 +140,11 @@ var placementForms = []formCase{
 		"quota&quota=shop", "cpus=&disk=2 TiB", "quota set shop --memory 64GiB --cpus unlimited --disk 2048GiB --priority medium",
 		`QuotaSet tag: "shop" memory_mib: 65536 cpus: 0 disk: 2199023255552 priority: "medium"`,
 	},
+	{
+		"acknowledge&problem=3f2a91c4", "for=7d&why=ordered", "health acknowledge 3f2a91c4 --for 7d --why ordered",
+		`ProblemAcknowledge problem: "3f2a91c4" for_ms: 604800000 why: "ordered"`,
+	},
+	{"unacknowledge&problem=3f2a91c4", "", "health unacknowledge 3f2a91c4", `ProblemUnacknowledge problem: "3f2a91c4"`},
 	{"quota-remove&quota=shop", "", "quota remove shop", `QuotaRemove tag: "shop"`},
 	{"rule-remove&rule=mail", "", "rule remove mail", `RuleRemove name: "mail"`},
 	{"balance", "level=high", "balance set --level high --hours 22-6 --rules none", `BalanceSet level: "high" hours: "22-6" rules: ""`},

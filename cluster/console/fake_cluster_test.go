@@ -52,7 +52,7 @@ var fixedResponses = map[protoreflect.Name]string{
 		nodes {node: "WS08R2-S2" state: "up" memory_mib: 22118 memory_given_mib: 6144 cpus_given: 4 machines: 2}`,
 	"BalanceRun": `moves {group: "vWS08-DC01" from: "WS08R2-S1" to: "WS08R2-S2" why: TEXT}`,
 	"QuotaList":  `quotas {tag: "shop" memory_mib: 65536 cpus: 32 priority: "medium" vms: 2 used_memory_mib: 8192 used_cpus: 4}`,
-	"QuotaSet":   "", "QuotaRemove": "",
+	"QuotaSet":   "", "QuotaRemove": "", "ProblemAcknowledge": "", "ProblemUnacknowledge": "",
 	"PlacementSet": "", "RuleSet": "", "RuleRemove": "", "BalanceSet": "",
 	"MigrationSet": `settings {out: 2 in: 2 options {compression: "auto" remedies: "pause,bandwidth,throttle"}}`,
 	"FailoverList": `failovers {id: 3 node: "WS08R2-S2" reason: "its lease has expired" heard_ms: 1795516676000 found_ms: WHEN count: 1

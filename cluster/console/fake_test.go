@@ -72,6 +72,7 @@ func (f *fake) Services() http.Handler {
 	fixed := connect.WithOptions(logged, connect.WithInterceptors(connect.UnaryInterceptorFunc(f.recordAndRespond)))
 	m.Handle(apipbconnect.NewClusterServiceHandler(f, fixed))
 	m.Handle(apipbconnect.NewRemovalServiceHandler(apipbconnect.UnimplementedRemovalServiceHandler{}, fixed))
+	m.Handle(apipbconnect.NewHealthServiceHandler(apipbconnect.UnimplementedHealthServiceHandler{}, fixed))
 	m.Handle(apipbconnect.NewQuotaServiceHandler(apipbconnect.UnimplementedQuotaServiceHandler{}, fixed))
 	m.Handle(apipbconnect.NewNodeServiceHandler(apipbconnect.UnimplementedNodeServiceHandler{}, fixed))
 	m.Handle(apipbconnect.NewAccountServiceHandler(fakeAccounts{f: f}, logged))

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -15,8 +14,18 @@ import (
 )
 
 // Status returns the status of the whole cluster as this node sees it.
-func (m *Member) Status() *apipb.StatusResponse {
+func (m *Member) Status() *apipb.StatusResponse { return m.statusOf(m.DB.Clone()) }
+
+// StatusWithVerdict is Status with the problems and the verdict. stale means that the replica may be outdated.
+func (m *Member) StatusWithVerdict(stale bool) *apipb.StatusResponse {
 	s := m.DB.Clone()
+	res := m.statusOf(s)
+	res.Stale = stale
+	answer.AddVerdict(res, s, time.Now())
+	return res
+}
+
+func (m *Member) statusOf(s *pb.State) *apipb.StatusResponse {
 	if s.Cluster == nil {
 		return &apipb.StatusResponse{
 			Cluster: &apipb.ClusterInfo{Id: m.ID.ClusterID}, Quorum: &apipb.QuorumInfo{State: "lost"}, AnsweredBy: m.ID.NodeName,
@@ -37,36 +46,7 @@ func (m *Member) Status() *apipb.StatusResponse {
 			Pending: cluster.Unsettled(s),
 		},
 	}
-	voters := m.Raft.Status().Voters
-	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
-		res.Nodes = append(res.Nodes, answer.Node(s, s.Nodes[id], slices.Contains(voters, id)))
-	}
-	answer.AddCapacity(s, res.Nodes)
-	for _, n := range cluster.Networks(s) {
-		res.Networks = append(res.Networks, answer.Network(s, n))
-	}
-	res.VirtualNetworks, res.Disarmed = answer.VirtualNetworks(s), answer.Disarm(s)
-	res.Shutdown = answer.Shutdown(s)
-	if u := s.Cluster.GetUpdate(); u.GetState() == pb.UpdateState_UPDATE_STATE_STOPPED ||
-		u != nil && u.State == pb.UpdateState_UPDATE_STATE_GOES_ON {
-		res.Update = answer.Update(s)
-	}
-	res.SanPaths = answer.SanPaths(s)
-	res.Backups = answer.Unprotected(s, time.Now())
-	res.Replicas, res.Peers = answer.Replicas(s, time.Now()), answer.Peers(s)
-	res.Shortages = answer.Shortages(s, s.Cluster.GetShortages())
-	for _, d := range answer.SortedBy(s.Disks, func(d *pb.Disk) string { return d.Name }) {
-		res.Disks = append(res.Disks, answer.Disk(s, d))
-	}
-	for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
-		res.Volumes = append(res.Volumes, answer.Volume(s, s.Volumes[name]))
-	}
-	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
-		res.Groups = append(res.Groups, answer.Group(s, s.Groups[name]))
-	}
-	for _, name := range slices.Sorted(maps.Keys(s.Affinities)) {
-		res.Rules = append(res.Rules, answer.Rule(s, s.Affinities[name]))
-	}
+	answer.AddObjects(res, s, m.Raft.Status().Voters, time.Now())
 	return res
 }
 

@@ -72,6 +72,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	if m != nil {
 		s.consensus(m)
 		m.DB.View(func(db *pb.State) { s.database(m, db) })
+		s.verdict(m)
 		s.keeper(m)
 		s.machines(m)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/agent"
+	"quorate/cluster/answer"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/consensus"
@@ -217,6 +218,9 @@ func gossipByNode(s *pb.State, states map[string]membership.State) map[uint64]st
 func (m *part) proposeDecision(cmd *pb.Command) {
 	if p := cmd.GetFenceProof(); p != nil {
 		p.Proof.AtMs = time.Now().UnixMilli()
+	}
+	if report := cmd.GetBackupReport(); report != nil {
+		answer.AddVerdictToReport(report, m.admin.StatusWithVerdict(false))
 	}
 	_, err := m.Propose(m.ctx, proto.Clone(cmd).(*pb.Command))
 	var refused *replica.RefusedError

@@ -20,6 +20,7 @@ import (
 	"quorate/cluster/agent"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/consensus"
+	"quorate/cluster/internal/checker"
 	"quorate/cluster/keys"
 	"quorate/cluster/member"
 	"quorate/cluster/membership"
@@ -188,6 +189,7 @@ func (m *part) start(fresh bool) error {
 	m.wg.Go(func() { m.n.quotas.Sweep(m.admin) })
 	m.wg.Go(func() { m.admin.EraseFormerWitnesses(func() bool { return m.leaderStatus().IsLeader }) })
 	m.wg.Go(func() { m.n.signIn.Run(m.admin) })
+	m.wg.Go(func() { checker.Run(m.admin, checker.Options{Leads: func() bool { return m.leaderStatus().IsLeader }}) })
 	m.wg.Go(func() { protect.EndTrials(m.ctx, m.admin) })
 	m.wg.Go(func() { protect.VerifyOnSchedule(m.ctx, m.admin) })
 	m.wg.Go(func() { protect.IdentifyTargets(m.ctx, m.admin, func() bool { return m.leaderStatus().IsLeader }) })

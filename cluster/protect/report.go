@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
+	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
@@ -34,8 +35,10 @@ func (h *Handlers) BackupReport(
 
 func reportOf(m *member.Member) *apipb.BackupReportResponse {
 	res := &apipb.BackupReportResponse{}
+	status := m.StatusWithVerdict(false)
 	m.DB.View(func(s *pb.State) {
 		report := cluster.ReportOnBackups(s, time.Now(), backupjob.Zone)
+		answer.AddVerdictToReport(report, status)
 		res.Summary, res.CodedSummary = report.Summary, report.CodedSummary
 		res.Details = report.Details
 		res.Troubled = report.Troubled

@@ -88,13 +88,20 @@ func exchangeWithin(ctx context.Context, m *member.Member, name string, limit ti
 	}
 	theirs := a.Standings.GetMachines()
 	heard := &pb.PeerHeard{Peer: name, Machines: theirs, MachineTypes: a.Standings.GetMachineTypes(), Asked: true, Outage: p.Unconfirmed}
-	return theirs, record(ctx, m, heard)
+	if err := record(ctx, m, heard); err != nil {
+		return theirs, err
+	}
+	return theirs, recordChecks(ctx, m, name, a.Standings)
 }
 
 // statusFor returns what this cluster reports to a peer.
 func statusFor(m *member.Member, peer string) *sitepb.Standings {
 	status := &sitepb.Standings{Machines: standings(m, peer)}
-	m.DB.View(func(s *pb.State) { status.MachineTypes = cluster.CurrentMachineTypes(s) })
+	leader := m.LeaderNode()
+	m.DB.View(func(s *pb.State) {
+		status.MachineTypes = cluster.CurrentMachineTypes(s)
+		addChecks(status, s, peer, leader)
+	})
 	return status
 }
 

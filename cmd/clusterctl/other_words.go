@@ -43,7 +43,7 @@ var otherWords = map[string]map[string]string{
 		"node add":        "join add-clusternode",
 		"node drain":      "drain maintenance evacuate suspend-clusternode",
 		"node resume":     "resume resume-clusternode",
-		"status":          "health info top get-cluster pvecm",
+		"status":          "info top get-cluster pvecm",
 		"validate":        "test check test-cluster",
 		"create":          "init new-cluster",
 		"group":           "role roles service services groups get-clustergroup",

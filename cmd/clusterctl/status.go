@@ -26,8 +26,10 @@ type cmdStatus struct {
 func (c *cmdStatus) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show problems, and the quorum, nodes, disks, volumes and VMs", Args: cobra.NoArgs,
-		Long: `Shows the state of the cluster, beginning with any problems, their impact and their remedies. Any
-node can respond. Without quorum, the node responds from its own copy of the cluster's database
+		Long: `Shows the state of the cluster, beginning with any problems, their impact and their remedies.
+"Everything is healthy" means that each promise of health show was checked and holds.
+
+Any node can respond. Without quorum, the node responds from its own copy of the cluster's database
 and warns that it may be stale; the exit status is still 0.
 
 With --watch, refreshes the output every 2 seconds until you interrupt it.`,
@@ -111,7 +113,7 @@ func (a *app) printStatus(s *apipb.StatusResponse) {
 		a.printf(", as node %s last knew it", clean(s.AnsweredBy))
 	}
 	a.printf("\n")
-	a.printProblems(s.Problems)
+	a.printVerdict(s)
 	a.printf("\nQuorum  %s\n", quorumLine(s.Quorum))
 	a.printf("Timings %s\n", clean(sensitivity(s.Profile)))
 	if s.Update != nil {
@@ -121,22 +123,6 @@ func (a *app) printStatus(s *apipb.StatusResponse) {
 	a.section("Disks", diskTable(s.Disks))
 	a.section("Shared volumes", volumeTable(s.Volumes))
 	a.section("Groups", groupTable(s.Groups))
-}
-
-// maxProblems limits how many problems are printed. -o json has all.
-const maxProblems = 20
-
-func (a *app) printProblems(all []*apipb.ProblemInfo) {
-	if len(all) == 0 {
-		a.printf("Everything is healthy.\n")
-	}
-	for i, p := range all {
-		if i == maxProblems {
-			a.printf("\nand %d more: see `clusterctl status -o json`\n", len(all)-i)
-			break
-		}
-		a.printf("\n%s: %s\n         %s\n         %s\n", strings.ToUpper(p.Severity), clean(p.Text), clean(p.Means), clean(p.Remedy))
-	}
 }
 
 // status fetches the cluster's state, and warns if it may be stale or the cluster is disarmed.

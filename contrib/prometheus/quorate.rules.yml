@@ -90,6 +90,13 @@ groups:
         annotations:
           summary: A live migration from {{ $labels.instance }} failed
           description: See `clusterctl migration list`.
+      - alert: QuoratePromiseBroken
+        expr: max by (job, cluster, promise) (quorate_promise{state="broken"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The promise {{ $labels.promise }} of the cluster is broken
+          description: See `clusterctl status`.
       - alert: QuorateBackupOverdue
         expr: max by (job, cluster, vm) (quorate_backup_overdue) == 1
         for: 15m

@@ -403,6 +403,146 @@ func (x *SanLogoutResponse) GetOtherNodes() []string {
 	return nil
 }
 
+type ProblemAcknowledgeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Problem       string                 `protobuf:"bytes,1,opt,name=problem,proto3" json:"problem,omitempty"` // its ID
+	ForMs         int64                  `protobuf:"varint,2,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"`
+	Why           string                 `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProblemAcknowledgeRequest) Reset() {
+	*x = ProblemAcknowledgeRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProblemAcknowledgeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProblemAcknowledgeRequest) ProtoMessage() {}
+
+func (x *ProblemAcknowledgeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProblemAcknowledgeRequest.ProtoReflect.Descriptor instead.
+func (*ProblemAcknowledgeRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ProblemAcknowledgeRequest) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *ProblemAcknowledgeRequest) GetForMs() int64 {
+	if x != nil {
+		return x.ForMs
+	}
+	return 0
+}
+
+func (x *ProblemAcknowledgeRequest) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+type ProblemUnacknowledgeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Problem       string                 `protobuf:"bytes,1,opt,name=problem,proto3" json:"problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProblemUnacknowledgeRequest) Reset() {
+	*x = ProblemUnacknowledgeRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProblemUnacknowledgeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProblemUnacknowledgeRequest) ProtoMessage() {}
+
+func (x *ProblemUnacknowledgeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProblemUnacknowledgeRequest.ProtoReflect.Descriptor instead.
+func (*ProblemUnacknowledgeRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ProblemUnacknowledgeRequest) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+type ProblemUnacknowledgeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProblemUnacknowledgeResponse) Reset() {
+	*x = ProblemUnacknowledgeResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProblemUnacknowledgeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProblemUnacknowledgeResponse) ProtoMessage() {}
+
+func (x *ProblemUnacknowledgeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProblemUnacknowledgeResponse.ProtoReflect.Descriptor instead.
+func (*ProblemUnacknowledgeResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{9}
+}
+
 // QuotaInfo has the limits for all VMs with a tag together, and what they take. A limit of 0 is no limit.
 type QuotaInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -421,7 +561,7 @@ type QuotaInfo struct {
 
 func (x *QuotaInfo) Reset() {
 	*x = QuotaInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[7]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -433,7 +573,7 @@ func (x *QuotaInfo) String() string {
 func (*QuotaInfo) ProtoMessage() {}
 
 func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[7]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -446,7 +586,7 @@ func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaInfo.ProtoReflect.Descriptor instead.
 func (*QuotaInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{7}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *QuotaInfo) GetTag() string {
@@ -520,7 +660,7 @@ type QuotaListRequest struct {
 
 func (x *QuotaListRequest) Reset() {
 	*x = QuotaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[8]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -532,7 +672,7 @@ func (x *QuotaListRequest) String() string {
 func (*QuotaListRequest) ProtoMessage() {}
 
 func (x *QuotaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[8]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -545,7 +685,7 @@ func (x *QuotaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaListRequest.ProtoReflect.Descriptor instead.
 func (*QuotaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{8}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{11}
 }
 
 type QuotaListResponse struct {
@@ -557,7 +697,7 @@ type QuotaListResponse struct {
 
 func (x *QuotaListResponse) Reset() {
 	*x = QuotaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[9]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -569,7 +709,7 @@ func (x *QuotaListResponse) String() string {
 func (*QuotaListResponse) ProtoMessage() {}
 
 func (x *QuotaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[9]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -582,7 +722,7 @@ func (x *QuotaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaListResponse.ProtoReflect.Descriptor instead.
 func (*QuotaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{9}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *QuotaListResponse) GetQuotas() []*QuotaInfo {
@@ -606,7 +746,7 @@ type QuotaSetRequest struct {
 
 func (x *QuotaSetRequest) Reset() {
 	*x = QuotaSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[10]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -618,7 +758,7 @@ func (x *QuotaSetRequest) String() string {
 func (*QuotaSetRequest) ProtoMessage() {}
 
 func (x *QuotaSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[10]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -631,7 +771,7 @@ func (x *QuotaSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaSetRequest.ProtoReflect.Descriptor instead.
 func (*QuotaSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{10}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *QuotaSetRequest) GetTag() string {
@@ -678,7 +818,7 @@ type QuotaRemoveRequest struct {
 
 func (x *QuotaRemoveRequest) Reset() {
 	*x = QuotaRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[11]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -690,7 +830,7 @@ func (x *QuotaRemoveRequest) String() string {
 func (*QuotaRemoveRequest) ProtoMessage() {}
 
 func (x *QuotaRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[11]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -703,7 +843,7 @@ func (x *QuotaRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaRemoveRequest.ProtoReflect.Descriptor instead.
 func (*QuotaRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{11}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *QuotaRemoveRequest) GetTag() string {
@@ -721,7 +861,7 @@ type QuotaRemoveResponse struct {
 
 func (x *QuotaRemoveResponse) Reset() {
 	*x = QuotaRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[12]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -733,7 +873,7 @@ func (x *QuotaRemoveResponse) String() string {
 func (*QuotaRemoveResponse) ProtoMessage() {}
 
 func (x *QuotaRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[12]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -746,7 +886,7 @@ func (x *QuotaRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaRemoveResponse.ProtoReflect.Descriptor instead.
 func (*QuotaRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{12}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{15}
 }
 
 // QuorumLost is the detail of an error "unavailable".
@@ -761,7 +901,7 @@ type QuorumLost struct {
 
 func (x *QuorumLost) Reset() {
 	*x = QuorumLost{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[13]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -773,7 +913,7 @@ func (x *QuorumLost) String() string {
 func (*QuorumLost) ProtoMessage() {}
 
 func (x *QuorumLost) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[13]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -786,7 +926,7 @@ func (x *QuorumLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumLost.ProtoReflect.Descriptor instead.
 func (*QuorumLost) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{13}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *QuorumLost) GetHave() int32 {
@@ -819,7 +959,7 @@ type ChallengeRequest struct {
 
 func (x *ChallengeRequest) Reset() {
 	*x = ChallengeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[14]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -831,7 +971,7 @@ func (x *ChallengeRequest) String() string {
 func (*ChallengeRequest) ProtoMessage() {}
 
 func (x *ChallengeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[14]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -844,7 +984,7 @@ func (x *ChallengeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChallengeRequest.ProtoReflect.Descriptor instead.
 func (*ChallengeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{14}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ChallengeRequest) GetCreatorNonce() []byte {
@@ -868,7 +1008,7 @@ type ChallengeResponse struct {
 
 func (x *ChallengeResponse) Reset() {
 	*x = ChallengeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[15]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -880,7 +1020,7 @@ func (x *ChallengeResponse) String() string {
 func (*ChallengeResponse) ProtoMessage() {}
 
 func (x *ChallengeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[15]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -893,7 +1033,7 @@ func (x *ChallengeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChallengeResponse.ProtoReflect.Descriptor instead.
 func (*ChallengeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{15}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ChallengeResponse) GetName() string {
@@ -942,7 +1082,7 @@ type OpenRequest struct {
 
 func (x *OpenRequest) Reset() {
 	*x = OpenRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[16]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -954,7 +1094,7 @@ func (x *OpenRequest) String() string {
 func (*OpenRequest) ProtoMessage() {}
 
 func (x *OpenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[16]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -967,7 +1107,7 @@ func (x *OpenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRequest.ProtoReflect.Descriptor instead.
 func (*OpenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{16}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *OpenRequest) GetNodeNonce() []byte {
@@ -1000,7 +1140,7 @@ type OpenResponse struct {
 
 func (x *OpenResponse) Reset() {
 	*x = OpenResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[17]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1152,7 @@ func (x *OpenResponse) String() string {
 func (*OpenResponse) ProtoMessage() {}
 
 func (x *OpenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[17]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1165,7 @@ func (x *OpenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenResponse.ProtoReflect.Descriptor instead.
 func (*OpenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{17}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *OpenResponse) GetToken() string {
@@ -1047,7 +1187,7 @@ type Address struct {
 
 func (x *Address) Reset() {
 	*x = Address{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[18]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1199,7 @@ func (x *Address) String() string {
 func (*Address) ProtoMessage() {}
 
 func (x *Address) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[18]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1212,7 @@ func (x *Address) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Address.ProtoReflect.Descriptor instead.
 func (*Address) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{18}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Address) GetNetwork() string {
@@ -1111,7 +1251,7 @@ type DescribeRequest struct {
 
 func (x *DescribeRequest) Reset() {
 	*x = DescribeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[19]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1123,7 +1263,7 @@ func (x *DescribeRequest) String() string {
 func (*DescribeRequest) ProtoMessage() {}
 
 func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[19]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1136,7 +1276,7 @@ func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{19}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{22}
 }
 
 type NodeDescription struct {
@@ -1187,7 +1327,7 @@ type NodeDescription struct {
 
 func (x *NodeDescription) Reset() {
 	*x = NodeDescription{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[20]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1199,7 +1339,7 @@ func (x *NodeDescription) String() string {
 func (*NodeDescription) ProtoMessage() {}
 
 func (x *NodeDescription) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[20]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1212,7 +1352,7 @@ func (x *NodeDescription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDescription.ProtoReflect.Descriptor instead.
 func (*NodeDescription) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{20}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NodeDescription) GetName() string {
@@ -1506,7 +1646,7 @@ type FuseLimits struct {
 
 func (x *FuseLimits) Reset() {
 	*x = FuseLimits{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[21]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1518,7 +1658,7 @@ func (x *FuseLimits) String() string {
 func (*FuseLimits) ProtoMessage() {}
 
 func (x *FuseLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[21]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1531,7 +1671,7 @@ func (x *FuseLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FuseLimits.ProtoReflect.Descriptor instead.
 func (*FuseLimits) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{21}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FuseLimits) GetDefaultRequestTimeout() uint32 {
@@ -1558,7 +1698,7 @@ type Bridges struct {
 
 func (x *Bridges) Reset() {
 	*x = Bridges{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[22]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1570,7 +1710,7 @@ func (x *Bridges) String() string {
 func (*Bridges) ProtoMessage() {}
 
 func (x *Bridges) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[22]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1583,7 +1723,7 @@ func (x *Bridges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bridges.ProtoReflect.Descriptor instead.
 func (*Bridges) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{22}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Bridges) GetBridges() []*Bridge {
@@ -1603,7 +1743,7 @@ type Bridge struct {
 
 func (x *Bridge) Reset() {
 	*x = Bridge{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[23]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1615,7 +1755,7 @@ func (x *Bridge) String() string {
 func (*Bridge) ProtoMessage() {}
 
 func (x *Bridge) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[23]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1628,7 +1768,7 @@ func (x *Bridge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bridge.ProtoReflect.Descriptor instead.
 func (*Bridge) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{23}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Bridge) GetName() string {
@@ -1656,7 +1796,7 @@ type CpuModel struct {
 
 func (x *CpuModel) Reset() {
 	*x = CpuModel{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[24]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1668,7 +1808,7 @@ func (x *CpuModel) String() string {
 func (*CpuModel) ProtoMessage() {}
 
 func (x *CpuModel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[24]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1681,7 +1821,7 @@ func (x *CpuModel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuModel.ProtoReflect.Descriptor instead.
 func (*CpuModel) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{24}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CpuModel) GetName() string {
@@ -1707,7 +1847,7 @@ type EnrollRequest struct {
 
 func (x *EnrollRequest) Reset() {
 	*x = EnrollRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[25]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1719,7 +1859,7 @@ func (x *EnrollRequest) String() string {
 func (*EnrollRequest) ProtoMessage() {}
 
 func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[25]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1732,7 +1872,7 @@ func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollRequest.ProtoReflect.Descriptor instead.
 func (*EnrollRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{25}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *EnrollRequest) GetAddress() string {
@@ -1751,7 +1891,7 @@ type EnrollResponse struct {
 
 func (x *EnrollResponse) Reset() {
 	*x = EnrollResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[26]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1763,7 +1903,7 @@ func (x *EnrollResponse) String() string {
 func (*EnrollResponse) ProtoMessage() {}
 
 func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[26]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1776,7 +1916,7 @@ func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollResponse.ProtoReflect.Descriptor instead.
 func (*EnrollResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{26}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *EnrollResponse) GetLine() string {
@@ -1803,7 +1943,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[27]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1815,7 +1955,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[27]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1828,7 +1968,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{27}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *JoinRequest) GetCaCert() []byte {
@@ -1904,7 +2044,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[28]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1916,7 +2056,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[28]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1929,7 +2069,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{28}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Peer) GetId() uint64 {
@@ -1954,7 +2094,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[29]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1966,7 +2106,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[29]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1979,7 +2119,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{29}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{32}
 }
 
 type Chap struct {
@@ -1994,7 +2134,7 @@ type Chap struct {
 
 func (x *Chap) Reset() {
 	*x = Chap{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[30]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2006,7 +2146,7 @@ func (x *Chap) String() string {
 func (*Chap) ProtoMessage() {}
 
 func (x *Chap) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[30]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2019,7 +2159,7 @@ func (x *Chap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chap.ProtoReflect.Descriptor instead.
 func (*Chap) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{30}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Chap) GetUser() string {
@@ -2060,7 +2200,7 @@ type SanDiscoverRequest struct {
 
 func (x *SanDiscoverRequest) Reset() {
 	*x = SanDiscoverRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[31]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2072,7 +2212,7 @@ func (x *SanDiscoverRequest) String() string {
 func (*SanDiscoverRequest) ProtoMessage() {}
 
 func (x *SanDiscoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[31]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2085,7 +2225,7 @@ func (x *SanDiscoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanDiscoverRequest.ProtoReflect.Descriptor instead.
 func (*SanDiscoverRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{31}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SanDiscoverRequest) GetPortal() string {
@@ -2111,7 +2251,7 @@ type SanDiscoverResponse struct {
 
 func (x *SanDiscoverResponse) Reset() {
 	*x = SanDiscoverResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[32]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2123,7 +2263,7 @@ func (x *SanDiscoverResponse) String() string {
 func (*SanDiscoverResponse) ProtoMessage() {}
 
 func (x *SanDiscoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[32]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2136,7 +2276,7 @@ func (x *SanDiscoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanDiscoverResponse.ProtoReflect.Descriptor instead.
 func (*SanDiscoverResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{32}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SanDiscoverResponse) GetTargets() []*SanTarget {
@@ -2160,7 +2300,7 @@ type SanTarget struct {
 
 func (x *SanTarget) Reset() {
 	*x = SanTarget{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[33]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2172,7 +2312,7 @@ func (x *SanTarget) String() string {
 func (*SanTarget) ProtoMessage() {}
 
 func (x *SanTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[33]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2185,7 +2325,7 @@ func (x *SanTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanTarget.ProtoReflect.Descriptor instead.
 func (*SanTarget) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{33}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SanTarget) GetIqn() string {
@@ -2247,7 +2387,7 @@ type Lun struct {
 
 func (x *Lun) Reset() {
 	*x = Lun{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[34]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2259,7 +2399,7 @@ func (x *Lun) String() string {
 func (*Lun) ProtoMessage() {}
 
 func (x *Lun) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[34]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2272,7 +2412,7 @@ func (x *Lun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lun.ProtoReflect.Descriptor instead.
 func (*Lun) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{34}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Lun) GetUrl() string {
@@ -2349,7 +2489,7 @@ type SanLoginRequest struct {
 
 func (x *SanLoginRequest) Reset() {
 	*x = SanLoginRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[35]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2361,7 +2501,7 @@ func (x *SanLoginRequest) String() string {
 func (*SanLoginRequest) ProtoMessage() {}
 
 func (x *SanLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[35]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2374,7 +2514,7 @@ func (x *SanLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanLoginRequest.ProtoReflect.Descriptor instead.
 func (*SanLoginRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{35}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SanLoginRequest) GetPortal() string {
@@ -2407,7 +2547,7 @@ type SanLoginResponse struct {
 
 func (x *SanLoginResponse) Reset() {
 	*x = SanLoginResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[36]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2419,7 +2559,7 @@ func (x *SanLoginResponse) String() string {
 func (*SanLoginResponse) ProtoMessage() {}
 
 func (x *SanLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[36]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2432,7 +2572,7 @@ func (x *SanLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanLoginResponse.ProtoReflect.Descriptor instead.
 func (*SanLoginResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{36}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SanLoginResponse) GetTargets() []*SanTarget {
@@ -2451,7 +2591,7 @@ type SanListRequest struct {
 
 func (x *SanListRequest) Reset() {
 	*x = SanListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[37]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2463,7 +2603,7 @@ func (x *SanListRequest) String() string {
 func (*SanListRequest) ProtoMessage() {}
 
 func (x *SanListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[37]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2476,7 +2616,7 @@ func (x *SanListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanListRequest.ProtoReflect.Descriptor instead.
 func (*SanListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{37}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SanListRequest) GetDevice() string {
@@ -2495,7 +2635,7 @@ type SanListResponse struct {
 
 func (x *SanListResponse) Reset() {
 	*x = SanListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[38]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2507,7 +2647,7 @@ func (x *SanListResponse) String() string {
 func (*SanListResponse) ProtoMessage() {}
 
 func (x *SanListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[38]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2520,7 +2660,7 @@ func (x *SanListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanListResponse.ProtoReflect.Descriptor instead.
 func (*SanListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{38}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SanListResponse) GetTargets() []*SanTarget {
@@ -2547,7 +2687,7 @@ type ProbeLunRequest struct {
 
 func (x *ProbeLunRequest) Reset() {
 	*x = ProbeLunRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[39]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2559,7 +2699,7 @@ func (x *ProbeLunRequest) String() string {
 func (*ProbeLunRequest) ProtoMessage() {}
 
 func (x *ProbeLunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[39]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2572,7 +2712,7 @@ func (x *ProbeLunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeLunRequest.ProtoReflect.Descriptor instead.
 func (*ProbeLunRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{39}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ProbeLunRequest) GetUrl() string {
@@ -2647,7 +2787,7 @@ type ProbeLunResponse struct {
 
 func (x *ProbeLunResponse) Reset() {
 	*x = ProbeLunResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[40]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2659,7 +2799,7 @@ func (x *ProbeLunResponse) String() string {
 func (*ProbeLunResponse) ProtoMessage() {}
 
 func (x *ProbeLunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[40]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2672,7 +2812,7 @@ func (x *ProbeLunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeLunResponse.ProtoReflect.Descriptor instead.
 func (*ProbeLunResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{40}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ProbeLunResponse) GetConflict() bool {
@@ -2790,7 +2930,7 @@ type ProbeShareRequest struct {
 
 func (x *ProbeShareRequest) Reset() {
 	*x = ProbeShareRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[41]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2802,7 +2942,7 @@ func (x *ProbeShareRequest) String() string {
 func (*ProbeShareRequest) ProtoMessage() {}
 
 func (x *ProbeShareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[41]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2815,7 +2955,7 @@ func (x *ProbeShareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeShareRequest.ProtoReflect.Descriptor instead.
 func (*ProbeShareRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{41}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ProbeShareRequest) GetFolder() string {
@@ -2841,7 +2981,7 @@ type ProbeShareResponse struct {
 
 func (x *ProbeShareResponse) Reset() {
 	*x = ProbeShareResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[42]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2853,7 +2993,7 @@ func (x *ProbeShareResponse) String() string {
 func (*ProbeShareResponse) ProtoMessage() {}
 
 func (x *ProbeShareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[42]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2866,7 +3006,7 @@ func (x *ProbeShareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeShareResponse.ProtoReflect.Descriptor instead.
 func (*ProbeShareResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{42}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ProbeShareResponse) GetError() string {
@@ -2885,7 +3025,7 @@ type ProbeUnitRequest struct {
 
 func (x *ProbeUnitRequest) Reset() {
 	*x = ProbeUnitRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[43]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2897,7 +3037,7 @@ func (x *ProbeUnitRequest) String() string {
 func (*ProbeUnitRequest) ProtoMessage() {}
 
 func (x *ProbeUnitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[43]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2910,7 +3050,7 @@ func (x *ProbeUnitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeUnitRequest.ProtoReflect.Descriptor instead.
 func (*ProbeUnitRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{43}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ProbeUnitRequest) GetUnit() string {
@@ -2929,7 +3069,7 @@ type ProbeUnitResponse struct {
 
 func (x *ProbeUnitResponse) Reset() {
 	*x = ProbeUnitResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[44]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2941,7 +3081,7 @@ func (x *ProbeUnitResponse) String() string {
 func (*ProbeUnitResponse) ProtoMessage() {}
 
 func (x *ProbeUnitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[44]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2954,7 +3094,7 @@ func (x *ProbeUnitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeUnitResponse.ProtoReflect.Descriptor instead.
 func (*ProbeUnitResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{44}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ProbeUnitResponse) GetError() string {
@@ -2973,7 +3113,7 @@ type StandingRequest struct {
 
 func (x *StandingRequest) Reset() {
 	*x = StandingRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[45]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2985,7 +3125,7 @@ func (x *StandingRequest) String() string {
 func (*StandingRequest) ProtoMessage() {}
 
 func (x *StandingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[45]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2998,7 +3138,7 @@ func (x *StandingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingRequest.ProtoReflect.Descriptor instead.
 func (*StandingRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{45}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *StandingRequest) GetNode() uint64 {
@@ -3019,7 +3159,7 @@ type StandingResponse struct {
 
 func (x *StandingResponse) Reset() {
 	*x = StandingResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[46]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3031,7 +3171,7 @@ func (x *StandingResponse) String() string {
 func (*StandingResponse) ProtoMessage() {}
 
 func (x *StandingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[46]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3044,7 +3184,7 @@ func (x *StandingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingResponse.ProtoReflect.Descriptor instead.
 func (*StandingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{46}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *StandingResponse) GetRemoved() bool {
@@ -3079,7 +3219,7 @@ type ReachRequest struct {
 
 func (x *ReachRequest) Reset() {
 	*x = ReachRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[47]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3091,7 +3231,7 @@ func (x *ReachRequest) String() string {
 func (*ReachRequest) ProtoMessage() {}
 
 func (x *ReachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[47]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3104,7 +3244,7 @@ func (x *ReachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReachRequest.ProtoReflect.Descriptor instead.
 func (*ReachRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{47}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReachRequest) GetAddresses() []string {
@@ -3137,7 +3277,7 @@ type ReachResponse struct {
 
 func (x *ReachResponse) Reset() {
 	*x = ReachResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[48]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3149,7 +3289,7 @@ func (x *ReachResponse) String() string {
 func (*ReachResponse) ProtoMessage() {}
 
 func (x *ReachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[48]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3162,7 +3302,7 @@ func (x *ReachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReachResponse.ProtoReflect.Descriptor instead.
 func (*ReachResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{48}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ReachResponse) GetResults() []*Reached {
@@ -3188,7 +3328,7 @@ type Reached struct {
 
 func (x *Reached) Reset() {
 	*x = Reached{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[49]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3200,7 +3340,7 @@ func (x *Reached) String() string {
 func (*Reached) ProtoMessage() {}
 
 func (x *Reached) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[49]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3213,7 +3353,7 @@ func (x *Reached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reached.ProtoReflect.Descriptor instead.
 func (*Reached) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{49}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Reached) GetAddress() string {
@@ -3281,7 +3421,7 @@ type SurveyRequest struct {
 
 func (x *SurveyRequest) Reset() {
 	*x = SurveyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[50]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3293,7 +3433,7 @@ func (x *SurveyRequest) String() string {
 func (*SurveyRequest) ProtoMessage() {}
 
 func (x *SurveyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[50]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3306,7 +3446,7 @@ func (x *SurveyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyRequest.ProtoReflect.Descriptor instead.
 func (*SurveyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{50}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SurveyRequest) GetHosts() []string {
@@ -3330,7 +3470,7 @@ type SurveyResponse struct {
 
 func (x *SurveyResponse) Reset() {
 	*x = SurveyResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[51]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3342,7 +3482,7 @@ func (x *SurveyResponse) String() string {
 func (*SurveyResponse) ProtoMessage() {}
 
 func (x *SurveyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[51]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3355,7 +3495,7 @@ func (x *SurveyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyResponse.ProtoReflect.Descriptor instead.
 func (*SurveyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{51}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SurveyResponse) GetTime() *TimeSource {
@@ -3411,7 +3551,7 @@ type QemuBuild struct {
 
 func (x *QemuBuild) Reset() {
 	*x = QemuBuild{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[52]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3423,7 +3563,7 @@ func (x *QemuBuild) String() string {
 func (*QemuBuild) ProtoMessage() {}
 
 func (x *QemuBuild) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[52]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3436,7 +3576,7 @@ func (x *QemuBuild) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QemuBuild.ProtoReflect.Descriptor instead.
 func (*QemuBuild) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{52}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *QemuBuild) GetMissing() []string {
@@ -3465,7 +3605,7 @@ type SurveyedBridge struct {
 
 func (x *SurveyedBridge) Reset() {
 	*x = SurveyedBridge{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[53]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3477,7 +3617,7 @@ func (x *SurveyedBridge) String() string {
 func (*SurveyedBridge) ProtoMessage() {}
 
 func (x *SurveyedBridge) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[53]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3490,7 +3630,7 @@ func (x *SurveyedBridge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyedBridge.ProtoReflect.Descriptor instead.
 func (*SurveyedBridge) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{53}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SurveyedBridge) GetName() string {
@@ -3534,7 +3674,7 @@ type ProbeVlansRequest struct {
 
 func (x *ProbeVlansRequest) Reset() {
 	*x = ProbeVlansRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[54]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3546,7 +3686,7 @@ func (x *ProbeVlansRequest) String() string {
 func (*ProbeVlansRequest) ProtoMessage() {}
 
 func (x *ProbeVlansRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[54]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3559,7 +3699,7 @@ func (x *ProbeVlansRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeVlansRequest.ProtoReflect.Descriptor instead.
 func (*ProbeVlansRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{54}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ProbeVlansRequest) GetSession() string {
@@ -3606,7 +3746,7 @@ type ProbeVlansResponse struct {
 
 func (x *ProbeVlansResponse) Reset() {
 	*x = ProbeVlansResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[55]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3618,7 +3758,7 @@ func (x *ProbeVlansResponse) String() string {
 func (*ProbeVlansResponse) ProtoMessage() {}
 
 func (x *ProbeVlansResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[55]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3631,7 +3771,7 @@ func (x *ProbeVlansResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeVlansResponse.ProtoReflect.Descriptor instead.
 func (*ProbeVlansResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{55}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ProbeVlansResponse) GetInterfaces() []*ProbedInterface {
@@ -3656,7 +3796,7 @@ type ProbedInterface struct {
 
 func (x *ProbedInterface) Reset() {
 	*x = ProbedInterface{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[56]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3668,7 +3808,7 @@ func (x *ProbedInterface) String() string {
 func (*ProbedInterface) ProtoMessage() {}
 
 func (x *ProbedInterface) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[56]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3681,7 +3821,7 @@ func (x *ProbedInterface) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbedInterface.ProtoReflect.Descriptor instead.
 func (*ProbedInterface) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{56}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ProbedInterface) GetName() string {
@@ -3737,7 +3877,7 @@ type ReceivedProbes struct {
 
 func (x *ReceivedProbes) Reset() {
 	*x = ReceivedProbes{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[57]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3749,7 +3889,7 @@ func (x *ReceivedProbes) String() string {
 func (*ReceivedProbes) ProtoMessage() {}
 
 func (x *ReceivedProbes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[57]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3762,7 +3902,7 @@ func (x *ReceivedProbes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceivedProbes.ProtoReflect.Descriptor instead.
 func (*ReceivedProbes) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{57}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ReceivedProbes) GetSender() string {
@@ -3796,7 +3936,7 @@ type TimeSource struct {
 
 func (x *TimeSource) Reset() {
 	*x = TimeSource{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[58]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3808,7 +3948,7 @@ func (x *TimeSource) String() string {
 func (*TimeSource) ProtoMessage() {}
 
 func (x *TimeSource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[58]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3821,7 +3961,7 @@ func (x *TimeSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeSource.ProtoReflect.Descriptor instead.
 func (*TimeSource) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{58}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *TimeSource) GetSynchronised() bool {
@@ -3849,7 +3989,7 @@ type ResolvedHost struct {
 
 func (x *ResolvedHost) Reset() {
 	*x = ResolvedHost{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[59]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3861,7 +4001,7 @@ func (x *ResolvedHost) String() string {
 func (*ResolvedHost) ProtoMessage() {}
 
 func (x *ResolvedHost) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[59]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3874,7 +4014,7 @@ func (x *ResolvedHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedHost.ProtoReflect.Descriptor instead.
 func (*ResolvedHost) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{59}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ResolvedHost) GetHost() string {
@@ -3913,7 +4053,7 @@ type Program struct {
 
 func (x *Program) Reset() {
 	*x = Program{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[60]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3925,7 +4065,7 @@ func (x *Program) String() string {
 func (*Program) ProtoMessage() {}
 
 func (x *Program) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[60]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3938,7 +4078,7 @@ func (x *Program) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Program.ProtoReflect.Descriptor instead.
 func (*Program) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{60}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Program) GetName() string {
@@ -3992,7 +4132,7 @@ type MigrationsRequest struct {
 
 func (x *MigrationsRequest) Reset() {
 	*x = MigrationsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[61]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4004,7 +4144,7 @@ func (x *MigrationsRequest) String() string {
 func (*MigrationsRequest) ProtoMessage() {}
 
 func (x *MigrationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[61]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4017,7 +4157,7 @@ func (x *MigrationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationsRequest.ProtoReflect.Descriptor instead.
 func (*MigrationsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{61}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *MigrationsRequest) GetId() uint64 {
@@ -4036,7 +4176,7 @@ type MigrationsResponse struct {
 
 func (x *MigrationsResponse) Reset() {
 	*x = MigrationsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[62]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4048,7 +4188,7 @@ func (x *MigrationsResponse) String() string {
 func (*MigrationsResponse) ProtoMessage() {}
 
 func (x *MigrationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[62]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4061,7 +4201,7 @@ func (x *MigrationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationsResponse.ProtoReflect.Descriptor instead.
 func (*MigrationsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{62}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *MigrationsResponse) GetMoves() []*MigrationUpdate {
@@ -4081,7 +4221,7 @@ type StorageProgressRequest struct {
 
 func (x *StorageProgressRequest) Reset() {
 	*x = StorageProgressRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[63]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4093,7 +4233,7 @@ func (x *StorageProgressRequest) String() string {
 func (*StorageProgressRequest) ProtoMessage() {}
 
 func (x *StorageProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[63]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4106,7 +4246,7 @@ func (x *StorageProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageProgressRequest.ProtoReflect.Descriptor instead.
 func (*StorageProgressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{63}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StorageProgressRequest) GetName() string {
@@ -4133,7 +4273,7 @@ type StorageProgressResponse struct {
 
 func (x *StorageProgressResponse) Reset() {
 	*x = StorageProgressResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[64]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4145,7 +4285,7 @@ func (x *StorageProgressResponse) String() string {
 func (*StorageProgressResponse) ProtoMessage() {}
 
 func (x *StorageProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[64]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4158,7 +4298,7 @@ func (x *StorageProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageProgressResponse.ProtoReflect.Descriptor instead.
 func (*StorageProgressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{64}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *StorageProgressResponse) GetCopied() int64 {
@@ -4187,7 +4327,7 @@ type VmMoveStorageRequest struct {
 
 func (x *VmMoveStorageRequest) Reset() {
 	*x = VmMoveStorageRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[65]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4199,7 +4339,7 @@ func (x *VmMoveStorageRequest) String() string {
 func (*VmMoveStorageRequest) ProtoMessage() {}
 
 func (x *VmMoveStorageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[65]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4212,7 +4352,7 @@ func (x *VmMoveStorageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveStorageRequest.ProtoReflect.Descriptor instead.
 func (*VmMoveStorageRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{65}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *VmMoveStorageRequest) GetName() string {
@@ -4261,7 +4401,7 @@ type StorageUpdate struct {
 
 func (x *StorageUpdate) Reset() {
 	*x = StorageUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[66]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4273,7 +4413,7 @@ func (x *StorageUpdate) String() string {
 func (*StorageUpdate) ProtoMessage() {}
 
 func (x *StorageUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[66]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4286,7 +4426,7 @@ func (x *StorageUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageUpdate.ProtoReflect.Descriptor instead.
 func (*StorageUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{66}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *StorageUpdate) GetName() string {
@@ -4364,7 +4504,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[67]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4376,7 +4516,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[67]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4389,7 +4529,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{67}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Progress) GetStep() string {
@@ -4428,7 +4568,7 @@ type VersionRequest struct {
 
 func (x *VersionRequest) Reset() {
 	*x = VersionRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[68]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4440,7 +4580,7 @@ func (x *VersionRequest) String() string {
 func (*VersionRequest) ProtoMessage() {}
 
 func (x *VersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[68]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4453,7 +4593,7 @@ func (x *VersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRequest.ProtoReflect.Descriptor instead.
 func (*VersionRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{68}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{71}
 }
 
 type VersionResponse struct {
@@ -4465,7 +4605,7 @@ type VersionResponse struct {
 
 func (x *VersionResponse) Reset() {
 	*x = VersionResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[69]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4477,7 +4617,7 @@ func (x *VersionResponse) String() string {
 func (*VersionResponse) ProtoMessage() {}
 
 func (x *VersionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[69]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4490,7 +4630,7 @@ func (x *VersionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionResponse.ProtoReflect.Descriptor instead.
 func (*VersionResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{69}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *VersionResponse) GetVersion() string {
@@ -4511,7 +4651,7 @@ type ValidateRequest struct {
 
 func (x *ValidateRequest) Reset() {
 	*x = ValidateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[70]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4523,7 +4663,7 @@ func (x *ValidateRequest) String() string {
 func (*ValidateRequest) ProtoMessage() {}
 
 func (x *ValidateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[70]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4536,7 +4676,7 @@ func (x *ValidateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateRequest.ProtoReflect.Descriptor instead.
 func (*ValidateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{70}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ValidateRequest) GetNodes() []string {
@@ -4571,7 +4711,7 @@ type ValidateUpdate struct {
 
 func (x *ValidateUpdate) Reset() {
 	*x = ValidateUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[71]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4583,7 +4723,7 @@ func (x *ValidateUpdate) String() string {
 func (*ValidateUpdate) ProtoMessage() {}
 
 func (x *ValidateUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[71]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4596,7 +4736,7 @@ func (x *ValidateUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateUpdate.ProtoReflect.Descriptor instead.
 func (*ValidateUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{71}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ValidateUpdate) GetRunning() string {
@@ -4634,7 +4774,7 @@ type Check struct {
 
 func (x *Check) Reset() {
 	*x = Check{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[72]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4646,7 +4786,7 @@ func (x *Check) String() string {
 func (*Check) ProtoMessage() {}
 
 func (x *Check) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[72]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4659,7 +4799,7 @@ func (x *Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Check.ProtoReflect.Descriptor instead.
 func (*Check) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{72}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Check) GetCategory() string {
@@ -4718,7 +4858,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[73]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4730,7 +4870,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[73]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4743,7 +4883,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{73}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Report) GetChecks() []*Check {
@@ -4804,7 +4944,7 @@ type CreateRequest struct {
 
 func (x *CreateRequest) Reset() {
 	*x = CreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[74]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4816,7 +4956,7 @@ func (x *CreateRequest) String() string {
 func (*CreateRequest) ProtoMessage() {}
 
 func (x *CreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[74]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4829,7 +4969,7 @@ func (x *CreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateRequest.ProtoReflect.Descriptor instead.
 func (*CreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{74}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CreateRequest) GetName() string {
@@ -4897,7 +5037,7 @@ type NodeAddRequest struct {
 
 func (x *NodeAddRequest) Reset() {
 	*x = NodeAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[75]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4909,7 +5049,7 @@ func (x *NodeAddRequest) String() string {
 func (*NodeAddRequest) ProtoMessage() {}
 
 func (x *NodeAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[75]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4922,7 +5062,7 @@ func (x *NodeAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAddRequest.ProtoReflect.Descriptor instead.
 func (*NodeAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{75}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *NodeAddRequest) GetNodes() []string {
@@ -4944,7 +5084,7 @@ type NodeSetRequest struct {
 
 func (x *NodeSetRequest) Reset() {
 	*x = NodeSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[76]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4956,7 +5096,7 @@ func (x *NodeSetRequest) String() string {
 func (*NodeSetRequest) ProtoMessage() {}
 
 func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[76]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4969,7 +5109,7 @@ func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetRequest.ProtoReflect.Descriptor instead.
 func (*NodeSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{76}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *NodeSetRequest) GetNode() string {
@@ -5010,7 +5150,7 @@ type ClassList struct {
 
 func (x *ClassList) Reset() {
 	*x = ClassList{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[77]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5022,7 +5162,7 @@ func (x *ClassList) String() string {
 func (*ClassList) ProtoMessage() {}
 
 func (x *ClassList) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[77]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5035,7 +5175,7 @@ func (x *ClassList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassList.ProtoReflect.Descriptor instead.
 func (*ClassList) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{77}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ClassList) GetNames() []string {
@@ -5054,7 +5194,7 @@ type LoadRequest struct {
 
 func (x *LoadRequest) Reset() {
 	*x = LoadRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[78]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5066,7 +5206,7 @@ func (x *LoadRequest) String() string {
 func (*LoadRequest) ProtoMessage() {}
 
 func (x *LoadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[78]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5079,7 +5219,7 @@ func (x *LoadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadRequest.ProtoReflect.Descriptor instead.
 func (*LoadRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{78}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *LoadRequest) GetTraffic() bool {
@@ -5104,7 +5244,7 @@ type LoadResponse struct {
 
 func (x *LoadResponse) Reset() {
 	*x = LoadResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[79]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5116,7 +5256,7 @@ func (x *LoadResponse) String() string {
 func (*LoadResponse) ProtoMessage() {}
 
 func (x *LoadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[79]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5129,7 +5269,7 @@ func (x *LoadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadResponse.ProtoReflect.Descriptor instead.
 func (*LoadResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{79}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *LoadResponse) GetUsed() *Use {
@@ -5187,7 +5327,7 @@ type VmTraffic struct {
 
 func (x *VmTraffic) Reset() {
 	*x = VmTraffic{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[80]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5199,7 +5339,7 @@ func (x *VmTraffic) String() string {
 func (*VmTraffic) ProtoMessage() {}
 
 func (x *VmTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[80]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5212,7 +5352,7 @@ func (x *VmTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTraffic.ProtoReflect.Descriptor instead.
 func (*VmTraffic) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{80}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *VmTraffic) GetDiskRead() int64 {
@@ -5251,7 +5391,7 @@ type VmUsageRequest struct {
 
 func (x *VmUsageRequest) Reset() {
 	*x = VmUsageRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[81]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5263,7 +5403,7 @@ func (x *VmUsageRequest) String() string {
 func (*VmUsageRequest) ProtoMessage() {}
 
 func (x *VmUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[81]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5276,7 +5416,7 @@ func (x *VmUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmUsageRequest.ProtoReflect.Descriptor instead.
 func (*VmUsageRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{81}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{84}
 }
 
 type VmUsageResponse struct {
@@ -5288,7 +5428,7 @@ type VmUsageResponse struct {
 
 func (x *VmUsageResponse) Reset() {
 	*x = VmUsageResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[82]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5300,7 +5440,7 @@ func (x *VmUsageResponse) String() string {
 func (*VmUsageResponse) ProtoMessage() {}
 
 func (x *VmUsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[82]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5313,7 +5453,7 @@ func (x *VmUsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmUsageResponse.ProtoReflect.Descriptor instead.
 func (*VmUsageResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{82}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *VmUsageResponse) GetMachines() []*VmUsageInfo {
@@ -5334,7 +5474,7 @@ type VmUsageInfo struct {
 
 func (x *VmUsageInfo) Reset() {
 	*x = VmUsageInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[83]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5346,7 +5486,7 @@ func (x *VmUsageInfo) String() string {
 func (*VmUsageInfo) ProtoMessage() {}
 
 func (x *VmUsageInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[83]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5359,7 +5499,7 @@ func (x *VmUsageInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmUsageInfo.ProtoReflect.Descriptor instead.
 func (*VmUsageInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{83}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *VmUsageInfo) GetName() string {
@@ -5391,7 +5531,7 @@ type VmInventoryRequest struct {
 
 func (x *VmInventoryRequest) Reset() {
 	*x = VmInventoryRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[84]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5403,7 +5543,7 @@ func (x *VmInventoryRequest) String() string {
 func (*VmInventoryRequest) ProtoMessage() {}
 
 func (x *VmInventoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[84]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5416,7 +5556,7 @@ func (x *VmInventoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmInventoryRequest.ProtoReflect.Descriptor instead.
 func (*VmInventoryRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{84}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{87}
 }
 
 type VmInventoryResponse struct {
@@ -5428,7 +5568,7 @@ type VmInventoryResponse struct {
 
 func (x *VmInventoryResponse) Reset() {
 	*x = VmInventoryResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[85]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5440,7 +5580,7 @@ func (x *VmInventoryResponse) String() string {
 func (*VmInventoryResponse) ProtoMessage() {}
 
 func (x *VmInventoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[85]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5453,7 +5593,7 @@ func (x *VmInventoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmInventoryResponse.ProtoReflect.Descriptor instead.
 func (*VmInventoryResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{85}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *VmInventoryResponse) GetMachines() []*VmInventoryEntry {
@@ -5478,7 +5618,7 @@ type VmInventoryEntry struct {
 
 func (x *VmInventoryEntry) Reset() {
 	*x = VmInventoryEntry{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[86]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5490,7 +5630,7 @@ func (x *VmInventoryEntry) String() string {
 func (*VmInventoryEntry) ProtoMessage() {}
 
 func (x *VmInventoryEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[86]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5503,7 +5643,7 @@ func (x *VmInventoryEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmInventoryEntry.ProtoReflect.Descriptor instead.
 func (*VmInventoryEntry) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{86}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *VmInventoryEntry) GetName() string {
@@ -5566,7 +5706,7 @@ type Use struct {
 
 func (x *Use) Reset() {
 	*x = Use{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[87]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5578,7 +5718,7 @@ func (x *Use) String() string {
 func (*Use) ProtoMessage() {}
 
 func (x *Use) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[87]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5591,7 +5731,7 @@ func (x *Use) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Use.ProtoReflect.Descriptor instead.
 func (*Use) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{87}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Use) GetCpuMilli() int64 {
@@ -5624,7 +5764,7 @@ type UpdateRunRequest struct {
 
 func (x *UpdateRunRequest) Reset() {
 	*x = UpdateRunRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[88]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5636,7 +5776,7 @@ func (x *UpdateRunRequest) String() string {
 func (*UpdateRunRequest) ProtoMessage() {}
 
 func (x *UpdateRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[88]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5649,7 +5789,7 @@ func (x *UpdateRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRunRequest.ProtoReflect.Descriptor instead.
 func (*UpdateRunRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{88}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *UpdateRunRequest) GetCommand() string {
@@ -5716,7 +5856,7 @@ type UpdateShowRequest struct {
 
 func (x *UpdateShowRequest) Reset() {
 	*x = UpdateShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[89]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5728,7 +5868,7 @@ func (x *UpdateShowRequest) String() string {
 func (*UpdateShowRequest) ProtoMessage() {}
 
 func (x *UpdateShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[89]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5741,7 +5881,7 @@ func (x *UpdateShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateShowRequest.ProtoReflect.Descriptor instead.
 func (*UpdateShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{89}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{92}
 }
 
 type UpdateCancelRequest struct {
@@ -5752,7 +5892,7 @@ type UpdateCancelRequest struct {
 
 func (x *UpdateCancelRequest) Reset() {
 	*x = UpdateCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[90]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5764,7 +5904,7 @@ func (x *UpdateCancelRequest) String() string {
 func (*UpdateCancelRequest) ProtoMessage() {}
 
 func (x *UpdateCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[90]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5777,7 +5917,7 @@ func (x *UpdateCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateCancelRequest.ProtoReflect.Descriptor instead.
 func (*UpdateCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{90}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{93}
 }
 
 type UpdateInfo struct {
@@ -5798,7 +5938,7 @@ type UpdateInfo struct {
 
 func (x *UpdateInfo) Reset() {
 	*x = UpdateInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[91]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5810,7 +5950,7 @@ func (x *UpdateInfo) String() string {
 func (*UpdateInfo) ProtoMessage() {}
 
 func (x *UpdateInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[91]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5823,7 +5963,7 @@ func (x *UpdateInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateInfo.ProtoReflect.Descriptor instead.
 func (*UpdateInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{91}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *UpdateInfo) GetId() uint64 {
@@ -5910,7 +6050,7 @@ type UpdateNodeInfo struct {
 
 func (x *UpdateNodeInfo) Reset() {
 	*x = UpdateNodeInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[92]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5922,7 +6062,7 @@ func (x *UpdateNodeInfo) String() string {
 func (*UpdateNodeInfo) ProtoMessage() {}
 
 func (x *UpdateNodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[92]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5935,7 +6075,7 @@ func (x *UpdateNodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeInfo.ProtoReflect.Descriptor instead.
 func (*UpdateNodeInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{92}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *UpdateNodeInfo) GetNode() string {
@@ -5990,7 +6130,7 @@ type BalanceShowRequest struct {
 
 func (x *BalanceShowRequest) Reset() {
 	*x = BalanceShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[93]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6002,7 +6142,7 @@ func (x *BalanceShowRequest) String() string {
 func (*BalanceShowRequest) ProtoMessage() {}
 
 func (x *BalanceShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[93]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6015,7 +6155,7 @@ func (x *BalanceShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceShowRequest.ProtoReflect.Descriptor instead.
 func (*BalanceShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{93}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *BalanceShowRequest) GetSample() bool {
@@ -6044,7 +6184,7 @@ type BalanceSetRequest struct {
 
 func (x *BalanceSetRequest) Reset() {
 	*x = BalanceSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[94]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6056,7 +6196,7 @@ func (x *BalanceSetRequest) String() string {
 func (*BalanceSetRequest) ProtoMessage() {}
 
 func (x *BalanceSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[94]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6069,7 +6209,7 @@ func (x *BalanceSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceSetRequest.ProtoReflect.Descriptor instead.
 func (*BalanceSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{94}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *BalanceSetRequest) GetLevel() string {
@@ -6115,7 +6255,7 @@ type BalanceInfo struct {
 
 func (x *BalanceInfo) Reset() {
 	*x = BalanceInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[95]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6127,7 +6267,7 @@ func (x *BalanceInfo) String() string {
 func (*BalanceInfo) ProtoMessage() {}
 
 func (x *BalanceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[95]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6140,7 +6280,7 @@ func (x *BalanceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceInfo.ProtoReflect.Descriptor instead.
 func (*BalanceInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{95}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *BalanceInfo) GetLevel() string {
@@ -6207,7 +6347,7 @@ type NodeLoad struct {
 
 func (x *NodeLoad) Reset() {
 	*x = NodeLoad{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[96]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6219,7 +6359,7 @@ func (x *NodeLoad) String() string {
 func (*NodeLoad) ProtoMessage() {}
 
 func (x *NodeLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[96]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6232,7 +6372,7 @@ func (x *NodeLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLoad.ProtoReflect.Descriptor instead.
 func (*NodeLoad) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{96}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *NodeLoad) GetNode() string {
@@ -6293,7 +6433,7 @@ type BalanceRunRequest struct {
 
 func (x *BalanceRunRequest) Reset() {
 	*x = BalanceRunRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[97]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6305,7 +6445,7 @@ func (x *BalanceRunRequest) String() string {
 func (*BalanceRunRequest) ProtoMessage() {}
 
 func (x *BalanceRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[97]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6318,7 +6458,7 @@ func (x *BalanceRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceRunRequest.ProtoReflect.Descriptor instead.
 func (*BalanceRunRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{97}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *BalanceRunRequest) GetApply() bool {
@@ -6337,7 +6477,7 @@ type BalanceRunResponse struct {
 
 func (x *BalanceRunResponse) Reset() {
 	*x = BalanceRunResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[98]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6349,7 +6489,7 @@ func (x *BalanceRunResponse) String() string {
 func (*BalanceRunResponse) ProtoMessage() {}
 
 func (x *BalanceRunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[98]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6362,7 +6502,7 @@ func (x *BalanceRunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceRunResponse.ProtoReflect.Descriptor instead.
 func (*BalanceRunResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{98}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *BalanceRunResponse) GetMoves() []*BalanceMove {
@@ -6389,7 +6529,7 @@ type BalanceMove struct {
 
 func (x *BalanceMove) Reset() {
 	*x = BalanceMove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[99]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6401,7 +6541,7 @@ func (x *BalanceMove) String() string {
 func (*BalanceMove) ProtoMessage() {}
 
 func (x *BalanceMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[99]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6414,7 +6554,7 @@ func (x *BalanceMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceMove.ProtoReflect.Descriptor instead.
 func (*BalanceMove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{99}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *BalanceMove) GetGroup() string {
@@ -6490,7 +6630,7 @@ type BalanceTestRequest struct {
 
 func (x *BalanceTestRequest) Reset() {
 	*x = BalanceTestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[100]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6502,7 +6642,7 @@ func (x *BalanceTestRequest) String() string {
 func (*BalanceTestRequest) ProtoMessage() {}
 
 func (x *BalanceTestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[100]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6515,7 +6655,7 @@ func (x *BalanceTestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceTestRequest.ProtoReflect.Descriptor instead.
 func (*BalanceTestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{100}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *BalanceTestRequest) GetRecording() []byte {
@@ -6543,7 +6683,7 @@ type BalanceTestResponse struct {
 
 func (x *BalanceTestResponse) Reset() {
 	*x = BalanceTestResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[101]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6555,7 +6695,7 @@ func (x *BalanceTestResponse) String() string {
 func (*BalanceTestResponse) ProtoMessage() {}
 
 func (x *BalanceTestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[101]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6568,7 +6708,7 @@ func (x *BalanceTestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceTestResponse.ProtoReflect.Descriptor instead.
 func (*BalanceTestResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{101}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *BalanceTestResponse) GetFromMs() int64 {
@@ -6600,7 +6740,7 @@ type NodeSetResponse struct {
 
 func (x *NodeSetResponse) Reset() {
 	*x = NodeSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[102]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6612,7 +6752,7 @@ func (x *NodeSetResponse) String() string {
 func (*NodeSetResponse) ProtoMessage() {}
 
 func (x *NodeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[102]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6625,7 +6765,7 @@ func (x *NodeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetResponse.ProtoReflect.Descriptor instead.
 func (*NodeSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{102}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{105}
 }
 
 type NodeRemoveRequest struct {
@@ -6637,7 +6777,7 @@ type NodeRemoveRequest struct {
 
 func (x *NodeRemoveRequest) Reset() {
 	*x = NodeRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[103]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6649,7 +6789,7 @@ func (x *NodeRemoveRequest) String() string {
 func (*NodeRemoveRequest) ProtoMessage() {}
 
 func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[103]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6662,7 +6802,7 @@ func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveRequest.ProtoReflect.Descriptor instead.
 func (*NodeRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{103}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *NodeRemoveRequest) GetNode() string {
@@ -6681,7 +6821,7 @@ type NodeRemoveResponse struct {
 
 func (x *NodeRemoveResponse) Reset() {
 	*x = NodeRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6693,7 +6833,7 @@ func (x *NodeRemoveResponse) String() string {
 func (*NodeRemoveResponse) ProtoMessage() {}
 
 func (x *NodeRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6706,7 +6846,7 @@ func (x *NodeRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveResponse.ProtoReflect.Descriptor instead.
 func (*NodeRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{104}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *NodeRemoveResponse) GetNode() string {
@@ -6733,7 +6873,7 @@ type NodeDrainRequest struct {
 
 func (x *NodeDrainRequest) Reset() {
 	*x = NodeDrainRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6745,7 +6885,7 @@ func (x *NodeDrainRequest) String() string {
 func (*NodeDrainRequest) ProtoMessage() {}
 
 func (x *NodeDrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6758,7 +6898,7 @@ func (x *NodeDrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrainRequest.ProtoReflect.Descriptor instead.
 func (*NodeDrainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{105}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *NodeDrainRequest) GetNode() string {
@@ -6821,7 +6961,7 @@ type NodeDrainResponse struct {
 
 func (x *NodeDrainResponse) Reset() {
 	*x = NodeDrainResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6833,7 +6973,7 @@ func (x *NodeDrainResponse) String() string {
 func (*NodeDrainResponse) ProtoMessage() {}
 
 func (x *NodeDrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6846,7 +6986,7 @@ func (x *NodeDrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrainResponse.ProtoReflect.Descriptor instead.
 func (*NodeDrainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{106}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *NodeDrainResponse) GetNode() string {
@@ -6885,7 +7025,7 @@ type DrainItem struct {
 
 func (x *DrainItem) Reset() {
 	*x = DrainItem{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6897,7 +7037,7 @@ func (x *DrainItem) String() string {
 func (*DrainItem) ProtoMessage() {}
 
 func (x *DrainItem) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6910,7 +7050,7 @@ func (x *DrainItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainItem.ProtoReflect.Descriptor instead.
 func (*DrainItem) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{107}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *DrainItem) GetName() string {
@@ -6974,7 +7114,7 @@ type DrainInfo struct {
 
 func (x *DrainInfo) Reset() {
 	*x = DrainInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6986,7 +7126,7 @@ func (x *DrainInfo) String() string {
 func (*DrainInfo) ProtoMessage() {}
 
 func (x *DrainInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6999,7 +7139,7 @@ func (x *DrainInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainInfo.ProtoReflect.Descriptor instead.
 func (*DrainInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{108}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *DrainInfo) GetState() string {
@@ -7082,7 +7222,7 @@ type NodeResumeRequest struct {
 
 func (x *NodeResumeRequest) Reset() {
 	*x = NodeResumeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7094,7 +7234,7 @@ func (x *NodeResumeRequest) String() string {
 func (*NodeResumeRequest) ProtoMessage() {}
 
 func (x *NodeResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7107,7 +7247,7 @@ func (x *NodeResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeResumeRequest.ProtoReflect.Descriptor instead.
 func (*NodeResumeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{109}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *NodeResumeRequest) GetNode() string {
@@ -7135,7 +7275,7 @@ type NodeResumeResponse struct {
 
 func (x *NodeResumeResponse) Reset() {
 	*x = NodeResumeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7147,7 +7287,7 @@ func (x *NodeResumeResponse) String() string {
 func (*NodeResumeResponse) ProtoMessage() {}
 
 func (x *NodeResumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7160,7 +7300,7 @@ func (x *NodeResumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeResumeResponse.ProtoReflect.Descriptor instead.
 func (*NodeResumeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{110}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *NodeResumeResponse) GetNode() string {
@@ -7199,7 +7339,7 @@ type FenceInfo struct {
 
 func (x *FenceInfo) Reset() {
 	*x = FenceInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7211,7 +7351,7 @@ func (x *FenceInfo) String() string {
 func (*FenceInfo) ProtoMessage() {}
 
 func (x *FenceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7224,7 +7364,7 @@ func (x *FenceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceInfo.ProtoReflect.Descriptor instead.
 func (*FenceInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{111}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *FenceInfo) GetNode() string {
@@ -7277,7 +7417,7 @@ type FenceListRequest struct {
 
 func (x *FenceListRequest) Reset() {
 	*x = FenceListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7289,7 +7429,7 @@ func (x *FenceListRequest) String() string {
 func (*FenceListRequest) ProtoMessage() {}
 
 func (x *FenceListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7302,7 +7442,7 @@ func (x *FenceListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceListRequest.ProtoReflect.Descriptor instead.
 func (*FenceListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{112}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{115}
 }
 
 type FenceListResponse struct {
@@ -7314,7 +7454,7 @@ type FenceListResponse struct {
 
 func (x *FenceListResponse) Reset() {
 	*x = FenceListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7326,7 +7466,7 @@ func (x *FenceListResponse) String() string {
 func (*FenceListResponse) ProtoMessage() {}
 
 func (x *FenceListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7339,7 +7479,7 @@ func (x *FenceListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceListResponse.ProtoReflect.Descriptor instead.
 func (*FenceListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{113}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *FenceListResponse) GetNodes() []*FenceInfo {
@@ -7364,7 +7504,7 @@ type FenceSetRequest struct {
 
 func (x *FenceSetRequest) Reset() {
 	*x = FenceSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7376,7 +7516,7 @@ func (x *FenceSetRequest) String() string {
 func (*FenceSetRequest) ProtoMessage() {}
 
 func (x *FenceSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7389,7 +7529,7 @@ func (x *FenceSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceSetRequest.ProtoReflect.Descriptor instead.
 func (*FenceSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{114}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *FenceSetRequest) GetNode() string {
@@ -7443,7 +7583,7 @@ type FenceTestRequest struct {
 
 func (x *FenceTestRequest) Reset() {
 	*x = FenceTestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7455,7 +7595,7 @@ func (x *FenceTestRequest) String() string {
 func (*FenceTestRequest) ProtoMessage() {}
 
 func (x *FenceTestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7468,7 +7608,7 @@ func (x *FenceTestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceTestRequest.ProtoReflect.Descriptor instead.
 func (*FenceTestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{115}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *FenceTestRequest) GetNodes() []string {
@@ -7487,7 +7627,7 @@ type FenceTestResponse struct {
 
 func (x *FenceTestResponse) Reset() {
 	*x = FenceTestResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7499,7 +7639,7 @@ func (x *FenceTestResponse) String() string {
 func (*FenceTestResponse) ProtoMessage() {}
 
 func (x *FenceTestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7512,7 +7652,7 @@ func (x *FenceTestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceTestResponse.ProtoReflect.Descriptor instead.
 func (*FenceTestResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{116}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *FenceTestResponse) GetResults() []*PowerState {
@@ -7535,7 +7675,7 @@ type PowerState struct {
 
 func (x *PowerState) Reset() {
 	*x = PowerState{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7547,7 +7687,7 @@ func (x *PowerState) String() string {
 func (*PowerState) ProtoMessage() {}
 
 func (x *PowerState) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7560,7 +7700,7 @@ func (x *PowerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerState.ProtoReflect.Descriptor instead.
 func (*PowerState) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{117}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *PowerState) GetNode() string {
@@ -7618,7 +7758,7 @@ type NotifyInfo struct {
 
 func (x *NotifyInfo) Reset() {
 	*x = NotifyInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7630,7 +7770,7 @@ func (x *NotifyInfo) String() string {
 func (*NotifyInfo) ProtoMessage() {}
 
 func (x *NotifyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7643,7 +7783,7 @@ func (x *NotifyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyInfo.ProtoReflect.Descriptor instead.
 func (*NotifyInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{118}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *NotifyInfo) GetName() string {
@@ -7731,7 +7871,7 @@ type NotifyListRequest struct {
 
 func (x *NotifyListRequest) Reset() {
 	*x = NotifyListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7743,7 +7883,7 @@ func (x *NotifyListRequest) String() string {
 func (*NotifyListRequest) ProtoMessage() {}
 
 func (x *NotifyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7756,7 +7896,7 @@ func (x *NotifyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyListRequest.ProtoReflect.Descriptor instead.
 func (*NotifyListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{119}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{122}
 }
 
 type NotifyListResponse struct {
@@ -7768,7 +7908,7 @@ type NotifyListResponse struct {
 
 func (x *NotifyListResponse) Reset() {
 	*x = NotifyListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7780,7 +7920,7 @@ func (x *NotifyListResponse) String() string {
 func (*NotifyListResponse) ProtoMessage() {}
 
 func (x *NotifyListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7793,7 +7933,7 @@ func (x *NotifyListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyListResponse.ProtoReflect.Descriptor instead.
 func (*NotifyListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{120}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *NotifyListResponse) GetTargets() []*NotifyInfo {
@@ -7820,7 +7960,7 @@ type NotifyAddRequest struct {
 
 func (x *NotifyAddRequest) Reset() {
 	*x = NotifyAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7832,7 +7972,7 @@ func (x *NotifyAddRequest) String() string {
 func (*NotifyAddRequest) ProtoMessage() {}
 
 func (x *NotifyAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7845,7 +7985,7 @@ func (x *NotifyAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyAddRequest.ProtoReflect.Descriptor instead.
 func (*NotifyAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{121}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *NotifyAddRequest) GetName() string {
@@ -7920,7 +8060,7 @@ type NotifyRemoveRequest struct {
 
 func (x *NotifyRemoveRequest) Reset() {
 	*x = NotifyRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7932,7 +8072,7 @@ func (x *NotifyRemoveRequest) String() string {
 func (*NotifyRemoveRequest) ProtoMessage() {}
 
 func (x *NotifyRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7945,7 +8085,7 @@ func (x *NotifyRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyRemoveRequest.ProtoReflect.Descriptor instead.
 func (*NotifyRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{122}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *NotifyRemoveRequest) GetName() string {
@@ -7963,7 +8103,7 @@ type NotifyRemoveResponse struct {
 
 func (x *NotifyRemoveResponse) Reset() {
 	*x = NotifyRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7975,7 +8115,7 @@ func (x *NotifyRemoveResponse) String() string {
 func (*NotifyRemoveResponse) ProtoMessage() {}
 
 func (x *NotifyRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7988,7 +8128,7 @@ func (x *NotifyRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyRemoveResponse.ProtoReflect.Descriptor instead.
 func (*NotifyRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{123}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{126}
 }
 
 type NotifyTestRequest struct {
@@ -8000,7 +8140,7 @@ type NotifyTestRequest struct {
 
 func (x *NotifyTestRequest) Reset() {
 	*x = NotifyTestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8012,7 +8152,7 @@ func (x *NotifyTestRequest) String() string {
 func (*NotifyTestRequest) ProtoMessage() {}
 
 func (x *NotifyTestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8025,7 +8165,7 @@ func (x *NotifyTestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyTestRequest.ProtoReflect.Descriptor instead.
 func (*NotifyTestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{124}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *NotifyTestRequest) GetName() string {
@@ -8044,7 +8184,7 @@ type NotifyTestResponse struct {
 
 func (x *NotifyTestResponse) Reset() {
 	*x = NotifyTestResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8056,7 +8196,7 @@ func (x *NotifyTestResponse) String() string {
 func (*NotifyTestResponse) ProtoMessage() {}
 
 func (x *NotifyTestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8069,7 +8209,7 @@ func (x *NotifyTestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyTestResponse.ProtoReflect.Descriptor instead.
 func (*NotifyTestResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{125}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *NotifyTestResponse) GetResults() []*SentTest {
@@ -8089,7 +8229,7 @@ type SentTest struct {
 
 func (x *SentTest) Reset() {
 	*x = SentTest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8101,7 +8241,7 @@ func (x *SentTest) String() string {
 func (*SentTest) ProtoMessage() {}
 
 func (x *SentTest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8114,7 +8254,7 @@ func (x *SentTest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SentTest.ProtoReflect.Descriptor instead.
 func (*SentTest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{126}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *SentTest) GetNode() string {
@@ -8140,7 +8280,7 @@ type SendTestRequest struct {
 
 func (x *SendTestRequest) Reset() {
 	*x = SendTestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8152,7 +8292,7 @@ func (x *SendTestRequest) String() string {
 func (*SendTestRequest) ProtoMessage() {}
 
 func (x *SendTestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8165,7 +8305,7 @@ func (x *SendTestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendTestRequest.ProtoReflect.Descriptor instead.
 func (*SendTestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{127}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *SendTestRequest) GetName() string {
@@ -8183,7 +8323,7 @@ type SendTestResponse struct {
 
 func (x *SendTestResponse) Reset() {
 	*x = SendTestResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8195,7 +8335,7 @@ func (x *SendTestResponse) String() string {
 func (*SendTestResponse) ProtoMessage() {}
 
 func (x *SendTestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8208,7 +8348,7 @@ func (x *SendTestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendTestResponse.ProtoReflect.Descriptor instead.
 func (*SendTestResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{128}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{131}
 }
 
 // BackupTargetInfo is where restore points of VMs are stored.
@@ -8233,7 +8373,7 @@ type BackupTargetInfo struct {
 
 func (x *BackupTargetInfo) Reset() {
 	*x = BackupTargetInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8245,7 +8385,7 @@ func (x *BackupTargetInfo) String() string {
 func (*BackupTargetInfo) ProtoMessage() {}
 
 func (x *BackupTargetInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8258,7 +8398,7 @@ func (x *BackupTargetInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetInfo.ProtoReflect.Descriptor instead.
 func (*BackupTargetInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{129}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *BackupTargetInfo) GetName() string {
@@ -8366,7 +8506,7 @@ type BackupArchive struct {
 
 func (x *BackupArchive) Reset() {
 	*x = BackupArchive{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8378,7 +8518,7 @@ func (x *BackupArchive) String() string {
 func (*BackupArchive) ProtoMessage() {}
 
 func (x *BackupArchive) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8391,7 +8531,7 @@ func (x *BackupArchive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupArchive.ProtoReflect.Descriptor instead.
 func (*BackupArchive) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{130}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *BackupArchive) GetUrl() string {
@@ -8445,7 +8585,7 @@ type BackupTargetSettings struct {
 
 func (x *BackupTargetSettings) Reset() {
 	*x = BackupTargetSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8457,7 +8597,7 @@ func (x *BackupTargetSettings) String() string {
 func (*BackupTargetSettings) ProtoMessage() {}
 
 func (x *BackupTargetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8470,7 +8610,7 @@ func (x *BackupTargetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetSettings.ProtoReflect.Descriptor instead.
 func (*BackupTargetSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{131}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *BackupTargetSettings) GetBandwidth() uint64 {
@@ -8530,7 +8670,7 @@ type BackupTargetListRequest struct {
 
 func (x *BackupTargetListRequest) Reset() {
 	*x = BackupTargetListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8542,7 +8682,7 @@ func (x *BackupTargetListRequest) String() string {
 func (*BackupTargetListRequest) ProtoMessage() {}
 
 func (x *BackupTargetListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8555,7 +8695,7 @@ func (x *BackupTargetListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetListRequest.ProtoReflect.Descriptor instead.
 func (*BackupTargetListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{132}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{135}
 }
 
 type BackupTargetListResponse struct {
@@ -8567,7 +8707,7 @@ type BackupTargetListResponse struct {
 
 func (x *BackupTargetListResponse) Reset() {
 	*x = BackupTargetListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8579,7 +8719,7 @@ func (x *BackupTargetListResponse) String() string {
 func (*BackupTargetListResponse) ProtoMessage() {}
 
 func (x *BackupTargetListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8592,7 +8732,7 @@ func (x *BackupTargetListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetListResponse.ProtoReflect.Descriptor instead.
 func (*BackupTargetListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{133}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *BackupTargetListResponse) GetTargets() []*BackupTargetInfo {
@@ -8613,7 +8753,7 @@ type BackupTargetAddRequest struct {
 
 func (x *BackupTargetAddRequest) Reset() {
 	*x = BackupTargetAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8625,7 +8765,7 @@ func (x *BackupTargetAddRequest) String() string {
 func (*BackupTargetAddRequest) ProtoMessage() {}
 
 func (x *BackupTargetAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8638,7 +8778,7 @@ func (x *BackupTargetAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetAddRequest.ProtoReflect.Descriptor instead.
 func (*BackupTargetAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{134}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *BackupTargetAddRequest) GetName() string {
@@ -8672,7 +8812,7 @@ type BackupTargetSetRequest struct {
 
 func (x *BackupTargetSetRequest) Reset() {
 	*x = BackupTargetSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8684,7 +8824,7 @@ func (x *BackupTargetSetRequest) String() string {
 func (*BackupTargetSetRequest) ProtoMessage() {}
 
 func (x *BackupTargetSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8697,7 +8837,7 @@ func (x *BackupTargetSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetSetRequest.ProtoReflect.Descriptor instead.
 func (*BackupTargetSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{135}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *BackupTargetSetRequest) GetName() string {
@@ -8723,7 +8863,7 @@ type BackupTargetRemoveRequest struct {
 
 func (x *BackupTargetRemoveRequest) Reset() {
 	*x = BackupTargetRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8735,7 +8875,7 @@ func (x *BackupTargetRemoveRequest) String() string {
 func (*BackupTargetRemoveRequest) ProtoMessage() {}
 
 func (x *BackupTargetRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8748,7 +8888,7 @@ func (x *BackupTargetRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetRemoveRequest.ProtoReflect.Descriptor instead.
 func (*BackupTargetRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{136}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *BackupTargetRemoveRequest) GetName() string {
@@ -8766,7 +8906,7 @@ type BackupTargetRemoveResponse struct {
 
 func (x *BackupTargetRemoveResponse) Reset() {
 	*x = BackupTargetRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8778,7 +8918,7 @@ func (x *BackupTargetRemoveResponse) String() string {
 func (*BackupTargetRemoveResponse) ProtoMessage() {}
 
 func (x *BackupTargetRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8791,7 +8931,7 @@ func (x *BackupTargetRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetRemoveResponse.ProtoReflect.Descriptor instead.
 func (*BackupTargetRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{137}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{140}
 }
 
 type BackupReachRequest struct {
@@ -8805,7 +8945,7 @@ type BackupReachRequest struct {
 
 func (x *BackupReachRequest) Reset() {
 	*x = BackupReachRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8817,7 +8957,7 @@ func (x *BackupReachRequest) String() string {
 func (*BackupReachRequest) ProtoMessage() {}
 
 func (x *BackupReachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8830,7 +8970,7 @@ func (x *BackupReachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReachRequest.ProtoReflect.Descriptor instead.
 func (*BackupReachRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{138}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *BackupReachRequest) GetDirectory() string {
@@ -8862,7 +9002,7 @@ type BackupReachResponse struct {
 
 func (x *BackupReachResponse) Reset() {
 	*x = BackupReachResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8874,7 +9014,7 @@ func (x *BackupReachResponse) String() string {
 func (*BackupReachResponse) ProtoMessage() {}
 
 func (x *BackupReachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8887,7 +9027,7 @@ func (x *BackupReachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReachResponse.ProtoReflect.Descriptor instead.
 func (*BackupReachResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{139}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{142}
 }
 
 // BackupScheduleInfo describes a backup schedule, in the syntax that BackupScheduleSet accepts.
@@ -8912,7 +9052,7 @@ type BackupScheduleInfo struct {
 
 func (x *BackupScheduleInfo) Reset() {
 	*x = BackupScheduleInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8924,7 +9064,7 @@ func (x *BackupScheduleInfo) String() string {
 func (*BackupScheduleInfo) ProtoMessage() {}
 
 func (x *BackupScheduleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8937,7 +9077,7 @@ func (x *BackupScheduleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleInfo.ProtoReflect.Descriptor instead.
 func (*BackupScheduleInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{140}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *BackupScheduleInfo) GetName() string {
@@ -9039,7 +9179,7 @@ type BackupScheduleListRequest struct {
 
 func (x *BackupScheduleListRequest) Reset() {
 	*x = BackupScheduleListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9051,7 +9191,7 @@ func (x *BackupScheduleListRequest) String() string {
 func (*BackupScheduleListRequest) ProtoMessage() {}
 
 func (x *BackupScheduleListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9064,7 +9204,7 @@ func (x *BackupScheduleListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleListRequest.ProtoReflect.Descriptor instead.
 func (*BackupScheduleListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{141}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{144}
 }
 
 type BackupScheduleListResponse struct {
@@ -9076,7 +9216,7 @@ type BackupScheduleListResponse struct {
 
 func (x *BackupScheduleListResponse) Reset() {
 	*x = BackupScheduleListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9088,7 +9228,7 @@ func (x *BackupScheduleListResponse) String() string {
 func (*BackupScheduleListResponse) ProtoMessage() {}
 
 func (x *BackupScheduleListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9101,7 +9241,7 @@ func (x *BackupScheduleListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleListResponse.ProtoReflect.Descriptor instead.
 func (*BackupScheduleListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{142}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *BackupScheduleListResponse) GetSchedules() []*BackupScheduleInfo {
@@ -9133,7 +9273,7 @@ type BackupScheduleSetRequest struct {
 
 func (x *BackupScheduleSetRequest) Reset() {
 	*x = BackupScheduleSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9145,7 +9285,7 @@ func (x *BackupScheduleSetRequest) String() string {
 func (*BackupScheduleSetRequest) ProtoMessage() {}
 
 func (x *BackupScheduleSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9158,7 +9298,7 @@ func (x *BackupScheduleSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleSetRequest.ProtoReflect.Descriptor instead.
 func (*BackupScheduleSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{143}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *BackupScheduleSetRequest) GetName() string {
@@ -9267,7 +9407,7 @@ type BackupReportRequest struct {
 
 func (x *BackupReportRequest) Reset() {
 	*x = BackupReportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9279,7 +9419,7 @@ func (x *BackupReportRequest) String() string {
 func (*BackupReportRequest) ProtoMessage() {}
 
 func (x *BackupReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9292,7 +9432,7 @@ func (x *BackupReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReportRequest.ProtoReflect.Descriptor instead.
 func (*BackupReportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{144}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{147}
 }
 
 type BackupReportSetRequest struct {
@@ -9306,7 +9446,7 @@ type BackupReportSetRequest struct {
 
 func (x *BackupReportSetRequest) Reset() {
 	*x = BackupReportSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9318,7 +9458,7 @@ func (x *BackupReportSetRequest) String() string {
 func (*BackupReportSetRequest) ProtoMessage() {}
 
 func (x *BackupReportSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9331,7 +9471,7 @@ func (x *BackupReportSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReportSetRequest.ProtoReflect.Descriptor instead.
 func (*BackupReportSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{145}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *BackupReportSetRequest) GetDaily() string {
@@ -9370,7 +9510,7 @@ type BackupReportResponse struct {
 
 func (x *BackupReportResponse) Reset() {
 	*x = BackupReportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9382,7 +9522,7 @@ func (x *BackupReportResponse) String() string {
 func (*BackupReportResponse) ProtoMessage() {}
 
 func (x *BackupReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9395,7 +9535,7 @@ func (x *BackupReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReportResponse.ProtoReflect.Descriptor instead.
 func (*BackupReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{146}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *BackupReportResponse) GetSummary() string {
@@ -9456,7 +9596,7 @@ type BackupScheduleRemoveRequest struct {
 
 func (x *BackupScheduleRemoveRequest) Reset() {
 	*x = BackupScheduleRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9468,7 +9608,7 @@ func (x *BackupScheduleRemoveRequest) String() string {
 func (*BackupScheduleRemoveRequest) ProtoMessage() {}
 
 func (x *BackupScheduleRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9481,7 +9621,7 @@ func (x *BackupScheduleRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleRemoveRequest.ProtoReflect.Descriptor instead.
 func (*BackupScheduleRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{147}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *BackupScheduleRemoveRequest) GetName() string {
@@ -9499,7 +9639,7 @@ type BackupScheduleRemoveResponse struct {
 
 func (x *BackupScheduleRemoveResponse) Reset() {
 	*x = BackupScheduleRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9511,7 +9651,7 @@ func (x *BackupScheduleRemoveResponse) String() string {
 func (*BackupScheduleRemoveResponse) ProtoMessage() {}
 
 func (x *BackupScheduleRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9524,7 +9664,7 @@ func (x *BackupScheduleRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleRemoveResponse.ProtoReflect.Descriptor instead.
 func (*BackupScheduleRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{148}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{151}
 }
 
 // BackupStanding is the backup status of a VM.
@@ -9546,7 +9686,7 @@ type BackupStanding struct {
 
 func (x *BackupStanding) Reset() {
 	*x = BackupStanding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9558,7 +9698,7 @@ func (x *BackupStanding) String() string {
 func (*BackupStanding) ProtoMessage() {}
 
 func (x *BackupStanding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9571,7 +9711,7 @@ func (x *BackupStanding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStanding.ProtoReflect.Descriptor instead.
 func (*BackupStanding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{149}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *BackupStanding) GetMachine() string {
@@ -9652,7 +9792,7 @@ type BackupStatusRequest struct {
 
 func (x *BackupStatusRequest) Reset() {
 	*x = BackupStatusRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9664,7 +9804,7 @@ func (x *BackupStatusRequest) String() string {
 func (*BackupStatusRequest) ProtoMessage() {}
 
 func (x *BackupStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9677,7 +9817,7 @@ func (x *BackupStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatusRequest.ProtoReflect.Descriptor instead.
 func (*BackupStatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{150}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{153}
 }
 
 type BackupStatusResponse struct {
@@ -9689,7 +9829,7 @@ type BackupStatusResponse struct {
 
 func (x *BackupStatusResponse) Reset() {
 	*x = BackupStatusResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9701,7 +9841,7 @@ func (x *BackupStatusResponse) String() string {
 func (*BackupStatusResponse) ProtoMessage() {}
 
 func (x *BackupStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9714,7 +9854,7 @@ func (x *BackupStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatusResponse.ProtoReflect.Descriptor instead.
 func (*BackupStatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{151}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *BackupStatusResponse) GetMachines() []*BackupStanding {
@@ -9750,7 +9890,7 @@ type BackupJobInfo struct {
 
 func (x *BackupJobInfo) Reset() {
 	*x = BackupJobInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9762,7 +9902,7 @@ func (x *BackupJobInfo) String() string {
 func (*BackupJobInfo) ProtoMessage() {}
 
 func (x *BackupJobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9775,7 +9915,7 @@ func (x *BackupJobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupJobInfo.ProtoReflect.Descriptor instead.
 func (*BackupJobInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{152}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *BackupJobInfo) GetId() uint64 {
@@ -9906,7 +10046,7 @@ type TaskListRequest struct {
 
 func (x *TaskListRequest) Reset() {
 	*x = TaskListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9918,7 +10058,7 @@ func (x *TaskListRequest) String() string {
 func (*TaskListRequest) ProtoMessage() {}
 
 func (x *TaskListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9931,7 +10071,7 @@ func (x *TaskListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskListRequest.ProtoReflect.Descriptor instead.
 func (*TaskListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{153}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *TaskListRequest) GetMachine() string {
@@ -9951,7 +10091,7 @@ type TaskListResponse struct {
 
 func (x *TaskListResponse) Reset() {
 	*x = TaskListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9963,7 +10103,7 @@ func (x *TaskListResponse) String() string {
 func (*TaskListResponse) ProtoMessage() {}
 
 func (x *TaskListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9976,7 +10116,7 @@ func (x *TaskListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskListResponse.ProtoReflect.Descriptor instead.
 func (*TaskListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{154}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *TaskListResponse) GetTasks() []*TaskInfo {
@@ -9995,7 +10135,7 @@ type TaskRequest struct {
 
 func (x *TaskRequest) Reset() {
 	*x = TaskRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10007,7 +10147,7 @@ func (x *TaskRequest) String() string {
 func (*TaskRequest) ProtoMessage() {}
 
 func (x *TaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10020,7 +10160,7 @@ func (x *TaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskRequest.ProtoReflect.Descriptor instead.
 func (*TaskRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{155}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *TaskRequest) GetId() uint64 {
@@ -10059,7 +10199,7 @@ type TaskInfo struct {
 
 func (x *TaskInfo) Reset() {
 	*x = TaskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10071,7 +10211,7 @@ func (x *TaskInfo) String() string {
 func (*TaskInfo) ProtoMessage() {}
 
 func (x *TaskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10084,7 +10224,7 @@ func (x *TaskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskInfo.ProtoReflect.Descriptor instead.
 func (*TaskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{156}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *TaskInfo) GetId() uint64 {
@@ -10217,7 +10357,7 @@ type BackupRunRequest struct {
 
 func (x *BackupRunRequest) Reset() {
 	*x = BackupRunRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10229,7 +10369,7 @@ func (x *BackupRunRequest) String() string {
 func (*BackupRunRequest) ProtoMessage() {}
 
 func (x *BackupRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10242,7 +10382,7 @@ func (x *BackupRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRunRequest.ProtoReflect.Descriptor instead.
 func (*BackupRunRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{157}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *BackupRunRequest) GetMachines() []string {
@@ -10276,7 +10416,7 @@ type BackupJobsRequest struct {
 
 func (x *BackupJobsRequest) Reset() {
 	*x = BackupJobsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10288,7 +10428,7 @@ func (x *BackupJobsRequest) String() string {
 func (*BackupJobsRequest) ProtoMessage() {}
 
 func (x *BackupJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10301,7 +10441,7 @@ func (x *BackupJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupJobsRequest.ProtoReflect.Descriptor instead.
 func (*BackupJobsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{158}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *BackupJobsRequest) GetMachine() string {
@@ -10328,7 +10468,7 @@ type BackupJobsResponse struct {
 
 func (x *BackupJobsResponse) Reset() {
 	*x = BackupJobsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10340,7 +10480,7 @@ func (x *BackupJobsResponse) String() string {
 func (*BackupJobsResponse) ProtoMessage() {}
 
 func (x *BackupJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10353,7 +10493,7 @@ func (x *BackupJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupJobsResponse.ProtoReflect.Descriptor instead.
 func (*BackupJobsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{159}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *BackupJobsResponse) GetJobs() []*BackupJobInfo {
@@ -10374,7 +10514,7 @@ type BackupCancelRequest struct {
 
 func (x *BackupCancelRequest) Reset() {
 	*x = BackupCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10386,7 +10526,7 @@ func (x *BackupCancelRequest) String() string {
 func (*BackupCancelRequest) ProtoMessage() {}
 
 func (x *BackupCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10399,7 +10539,7 @@ func (x *BackupCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupCancelRequest.ProtoReflect.Descriptor instead.
 func (*BackupCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{160}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *BackupCancelRequest) GetMachine() string {
@@ -10432,7 +10572,7 @@ type BackupCancelResponse struct {
 
 func (x *BackupCancelResponse) Reset() {
 	*x = BackupCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10444,7 +10584,7 @@ func (x *BackupCancelResponse) String() string {
 func (*BackupCancelResponse) ProtoMessage() {}
 
 func (x *BackupCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10457,7 +10597,7 @@ func (x *BackupCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupCancelResponse.ProtoReflect.Descriptor instead.
 func (*BackupCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{161}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *BackupCancelResponse) GetCancelled() uint32 {
@@ -10475,7 +10615,7 @@ type BackupProgressRequest struct {
 
 func (x *BackupProgressRequest) Reset() {
 	*x = BackupProgressRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10487,7 +10627,7 @@ func (x *BackupProgressRequest) String() string {
 func (*BackupProgressRequest) ProtoMessage() {}
 
 func (x *BackupProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10500,7 +10640,7 @@ func (x *BackupProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupProgressRequest.ProtoReflect.Descriptor instead.
 func (*BackupProgressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{162}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{165}
 }
 
 type BackupProgressResponse struct {
@@ -10512,7 +10652,7 @@ type BackupProgressResponse struct {
 
 func (x *BackupProgressResponse) Reset() {
 	*x = BackupProgressResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10524,7 +10664,7 @@ func (x *BackupProgressResponse) String() string {
 func (*BackupProgressResponse) ProtoMessage() {}
 
 func (x *BackupProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10537,7 +10677,7 @@ func (x *BackupProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupProgressResponse.ProtoReflect.Descriptor instead.
 func (*BackupProgressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{163}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *BackupProgressResponse) GetJobs() []*BackupJobInfo {
@@ -10579,7 +10719,7 @@ type BackupPointInfo struct {
 
 func (x *BackupPointInfo) Reset() {
 	*x = BackupPointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10591,7 +10731,7 @@ func (x *BackupPointInfo) String() string {
 func (*BackupPointInfo) ProtoMessage() {}
 
 func (x *BackupPointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10604,7 +10744,7 @@ func (x *BackupPointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPointInfo.ProtoReflect.Descriptor instead.
 func (*BackupPointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{164}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *BackupPointInfo) GetMachine() string {
@@ -10781,7 +10921,7 @@ type BackupDiskInfo struct {
 
 func (x *BackupDiskInfo) Reset() {
 	*x = BackupDiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10793,7 +10933,7 @@ func (x *BackupDiskInfo) String() string {
 func (*BackupDiskInfo) ProtoMessage() {}
 
 func (x *BackupDiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10806,7 +10946,7 @@ func (x *BackupDiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupDiskInfo.ProtoReflect.Descriptor instead.
 func (*BackupDiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{165}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *BackupDiskInfo) GetName() string {
@@ -10854,7 +10994,7 @@ type BackupListRequest struct {
 
 func (x *BackupListRequest) Reset() {
 	*x = BackupListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10866,7 +11006,7 @@ func (x *BackupListRequest) String() string {
 func (*BackupListRequest) ProtoMessage() {}
 
 func (x *BackupListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10879,7 +11019,7 @@ func (x *BackupListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupListRequest.ProtoReflect.Descriptor instead.
 func (*BackupListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{166}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *BackupListRequest) GetMachine() string {
@@ -10906,7 +11046,7 @@ type BackupListResponse struct {
 
 func (x *BackupListResponse) Reset() {
 	*x = BackupListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10918,7 +11058,7 @@ func (x *BackupListResponse) String() string {
 func (*BackupListResponse) ProtoMessage() {}
 
 func (x *BackupListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10931,7 +11071,7 @@ func (x *BackupListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupListResponse.ProtoReflect.Descriptor instead.
 func (*BackupListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{167}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *BackupListResponse) GetPoints() []*BackupPointInfo {
@@ -10960,7 +11100,7 @@ type BackupChoice struct {
 
 func (x *BackupChoice) Reset() {
 	*x = BackupChoice{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10972,7 +11112,7 @@ func (x *BackupChoice) String() string {
 func (*BackupChoice) ProtoMessage() {}
 
 func (x *BackupChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10985,7 +11125,7 @@ func (x *BackupChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChoice.ProtoReflect.Descriptor instead.
 func (*BackupChoice) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{168}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *BackupChoice) GetMachine() string {
@@ -11018,7 +11158,7 @@ type BackupShowRequest struct {
 
 func (x *BackupShowRequest) Reset() {
 	*x = BackupShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11030,7 +11170,7 @@ func (x *BackupShowRequest) String() string {
 func (*BackupShowRequest) ProtoMessage() {}
 
 func (x *BackupShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11043,7 +11183,7 @@ func (x *BackupShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupShowRequest.ProtoReflect.Descriptor instead.
 func (*BackupShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{169}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *BackupShowRequest) GetPoint() *BackupChoice {
@@ -11063,7 +11203,7 @@ type BackupFetchRequest struct {
 
 func (x *BackupFetchRequest) Reset() {
 	*x = BackupFetchRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11075,7 +11215,7 @@ func (x *BackupFetchRequest) String() string {
 func (*BackupFetchRequest) ProtoMessage() {}
 
 func (x *BackupFetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11088,7 +11228,7 @@ func (x *BackupFetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupFetchRequest.ProtoReflect.Descriptor instead.
 func (*BackupFetchRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{170}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *BackupFetchRequest) GetPoint() *BackupChoice {
@@ -11115,7 +11255,7 @@ type BackupFetchResponse struct {
 
 func (x *BackupFetchResponse) Reset() {
 	*x = BackupFetchResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11127,7 +11267,7 @@ func (x *BackupFetchResponse) String() string {
 func (*BackupFetchResponse) ProtoMessage() {}
 
 func (x *BackupFetchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11140,7 +11280,7 @@ func (x *BackupFetchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupFetchResponse.ProtoReflect.Descriptor instead.
 func (*BackupFetchResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{171}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *BackupFetchResponse) GetArchived() []string {
@@ -11166,7 +11306,7 @@ type BackupRemoveRequest struct {
 
 func (x *BackupRemoveRequest) Reset() {
 	*x = BackupRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11178,7 +11318,7 @@ func (x *BackupRemoveRequest) String() string {
 func (*BackupRemoveRequest) ProtoMessage() {}
 
 func (x *BackupRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11191,7 +11331,7 @@ func (x *BackupRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRemoveRequest.ProtoReflect.Descriptor instead.
 func (*BackupRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{172}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *BackupRemoveRequest) GetPoint() *BackupChoice {
@@ -11215,7 +11355,7 @@ type BackupVerifyRequest struct {
 
 func (x *BackupVerifyRequest) Reset() {
 	*x = BackupVerifyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11227,7 +11367,7 @@ func (x *BackupVerifyRequest) String() string {
 func (*BackupVerifyRequest) ProtoMessage() {}
 
 func (x *BackupVerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11240,7 +11380,7 @@ func (x *BackupVerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupVerifyRequest.ProtoReflect.Descriptor instead.
 func (*BackupVerifyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{173}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *BackupVerifyRequest) GetPoint() *BackupChoice {
@@ -11306,7 +11446,7 @@ type BackupRestoreRequest struct {
 
 func (x *BackupRestoreRequest) Reset() {
 	*x = BackupRestoreRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11318,7 +11458,7 @@ func (x *BackupRestoreRequest) String() string {
 func (*BackupRestoreRequest) ProtoMessage() {}
 
 func (x *BackupRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11331,7 +11471,7 @@ func (x *BackupRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRestoreRequest.ProtoReflect.Descriptor instead.
 func (*BackupRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{174}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *BackupRestoreRequest) GetPoint() *BackupChoice {
@@ -11439,7 +11579,7 @@ type BackupAttachRequest struct {
 
 func (x *BackupAttachRequest) Reset() {
 	*x = BackupAttachRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11451,7 +11591,7 @@ func (x *BackupAttachRequest) String() string {
 func (*BackupAttachRequest) ProtoMessage() {}
 
 func (x *BackupAttachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11464,7 +11604,7 @@ func (x *BackupAttachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupAttachRequest.ProtoReflect.Descriptor instead.
 func (*BackupAttachRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{175}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *BackupAttachRequest) GetPoint() *BackupChoice {
@@ -11523,7 +11663,7 @@ type BackupAttachResponse struct {
 
 func (x *BackupAttachResponse) Reset() {
 	*x = BackupAttachResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11535,7 +11675,7 @@ func (x *BackupAttachResponse) String() string {
 func (*BackupAttachResponse) ProtoMessage() {}
 
 func (x *BackupAttachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11548,7 +11688,7 @@ func (x *BackupAttachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupAttachResponse.ProtoReflect.Descriptor instead.
 func (*BackupAttachResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{176}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *BackupAttachResponse) GetPoint() *BackupPointInfo {
@@ -11606,7 +11746,7 @@ type ImportReadRequest struct {
 
 func (x *ImportReadRequest) Reset() {
 	*x = ImportReadRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11618,7 +11758,7 @@ func (x *ImportReadRequest) String() string {
 func (*ImportReadRequest) ProtoMessage() {}
 
 func (x *ImportReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11631,7 +11771,7 @@ func (x *ImportReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportReadRequest.ProtoReflect.Descriptor instead.
 func (*ImportReadRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{177}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ImportReadRequest) GetMachine() string {
@@ -11680,7 +11820,7 @@ type ImportReadResponse struct {
 
 func (x *ImportReadResponse) Reset() {
 	*x = ImportReadResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11692,7 +11832,7 @@ func (x *ImportReadResponse) String() string {
 func (*ImportReadResponse) ProtoMessage() {}
 
 func (x *ImportReadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11705,7 +11845,7 @@ func (x *ImportReadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportReadResponse.ProtoReflect.Descriptor instead.
 func (*ImportReadResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{178}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *ImportReadResponse) GetContent() []byte {
@@ -11740,7 +11880,7 @@ type EarlyStart struct {
 
 func (x *EarlyStart) Reset() {
 	*x = EarlyStart{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11752,7 +11892,7 @@ func (x *EarlyStart) String() string {
 func (*EarlyStart) ProtoMessage() {}
 
 func (x *EarlyStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11765,7 +11905,7 @@ func (x *EarlyStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyStart.ProtoReflect.Descriptor instead.
 func (*EarlyStart) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{179}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *EarlyStart) GetBandwidth() int64 {
@@ -11792,7 +11932,7 @@ type BackupUnlockRequest struct {
 
 func (x *BackupUnlockRequest) Reset() {
 	*x = BackupUnlockRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11804,7 +11944,7 @@ func (x *BackupUnlockRequest) String() string {
 func (*BackupUnlockRequest) ProtoMessage() {}
 
 func (x *BackupUnlockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11817,7 +11957,7 @@ func (x *BackupUnlockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupUnlockRequest.ProtoReflect.Descriptor instead.
 func (*BackupUnlockRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{180}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *BackupUnlockRequest) GetMachine() string {
@@ -11842,7 +11982,7 @@ type BackupUnlockResponse struct {
 
 func (x *BackupUnlockResponse) Reset() {
 	*x = BackupUnlockResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11854,7 +11994,7 @@ func (x *BackupUnlockResponse) String() string {
 func (*BackupUnlockResponse) ProtoMessage() {}
 
 func (x *BackupUnlockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11867,7 +12007,7 @@ func (x *BackupUnlockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupUnlockResponse.ProtoReflect.Descriptor instead.
 func (*BackupUnlockResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{181}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{184}
 }
 
 // BackupUpdate is the progress of a verification or restore.
@@ -11898,7 +12038,7 @@ type BackupUpdate struct {
 
 func (x *BackupUpdate) Reset() {
 	*x = BackupUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11910,7 +12050,7 @@ func (x *BackupUpdate) String() string {
 func (*BackupUpdate) ProtoMessage() {}
 
 func (x *BackupUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11923,7 +12063,7 @@ func (x *BackupUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupUpdate.ProtoReflect.Descriptor instead.
 func (*BackupUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{182}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *BackupUpdate) GetPhase() string {
@@ -12068,7 +12208,7 @@ type FenceNowRequest struct {
 
 func (x *FenceNowRequest) Reset() {
 	*x = FenceNowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12080,7 +12220,7 @@ func (x *FenceNowRequest) String() string {
 func (*FenceNowRequest) ProtoMessage() {}
 
 func (x *FenceNowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12093,7 +12233,7 @@ func (x *FenceNowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceNowRequest.ProtoReflect.Descriptor instead.
 func (*FenceNowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{183}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *FenceNowRequest) GetNode() string {
@@ -12113,7 +12253,7 @@ type FenceNowResponse struct {
 
 func (x *FenceNowResponse) Reset() {
 	*x = FenceNowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12125,7 +12265,7 @@ func (x *FenceNowResponse) String() string {
 func (*FenceNowResponse) ProtoMessage() {}
 
 func (x *FenceNowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12138,7 +12278,7 @@ func (x *FenceNowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceNowResponse.ProtoReflect.Descriptor instead.
 func (*FenceNowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{184}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *FenceNowResponse) GetNode() string {
@@ -12164,7 +12304,7 @@ type TestPowerRequest struct {
 
 func (x *TestPowerRequest) Reset() {
 	*x = TestPowerRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12176,7 +12316,7 @@ func (x *TestPowerRequest) String() string {
 func (*TestPowerRequest) ProtoMessage() {}
 
 func (x *TestPowerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12189,7 +12329,7 @@ func (x *TestPowerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPowerRequest.ProtoReflect.Descriptor instead.
 func (*TestPowerRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{185}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *TestPowerRequest) GetNodes() []uint64 {
@@ -12208,7 +12348,7 @@ type TestPowerResponse struct {
 
 func (x *TestPowerResponse) Reset() {
 	*x = TestPowerResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12220,7 +12360,7 @@ func (x *TestPowerResponse) String() string {
 func (*TestPowerResponse) ProtoMessage() {}
 
 func (x *TestPowerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12233,7 +12373,7 @@ func (x *TestPowerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPowerResponse.ProtoReflect.Descriptor instead.
 func (*TestPowerResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{186}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *TestPowerResponse) GetResults() []*PowerState {
@@ -12252,7 +12392,7 @@ type QuarantineClearRequest struct {
 
 func (x *QuarantineClearRequest) Reset() {
 	*x = QuarantineClearRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12264,7 +12404,7 @@ func (x *QuarantineClearRequest) String() string {
 func (*QuarantineClearRequest) ProtoMessage() {}
 
 func (x *QuarantineClearRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12277,7 +12417,7 @@ func (x *QuarantineClearRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineClearRequest.ProtoReflect.Descriptor instead.
 func (*QuarantineClearRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{187}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *QuarantineClearRequest) GetNode() string {
@@ -12296,7 +12436,7 @@ type QuarantineClearResponse struct {
 
 func (x *QuarantineClearResponse) Reset() {
 	*x = QuarantineClearResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12308,7 +12448,7 @@ func (x *QuarantineClearResponse) String() string {
 func (*QuarantineClearResponse) ProtoMessage() {}
 
 func (x *QuarantineClearResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12321,7 +12461,7 @@ func (x *QuarantineClearResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineClearResponse.ProtoReflect.Descriptor instead.
 func (*QuarantineClearResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{188}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *QuarantineClearResponse) GetNode() string {
@@ -12342,7 +12482,7 @@ type ShutdownRequest struct {
 
 func (x *ShutdownRequest) Reset() {
 	*x = ShutdownRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12354,7 +12494,7 @@ func (x *ShutdownRequest) String() string {
 func (*ShutdownRequest) ProtoMessage() {}
 
 func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12367,7 +12507,7 @@ func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownRequest.ProtoReflect.Descriptor instead.
 func (*ShutdownRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{189}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *ShutdownRequest) GetStop() bool {
@@ -12400,7 +12540,7 @@ type ShutdownResponse struct {
 
 func (x *ShutdownResponse) Reset() {
 	*x = ShutdownResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12412,7 +12552,7 @@ func (x *ShutdownResponse) String() string {
 func (*ShutdownResponse) ProtoMessage() {}
 
 func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12425,7 +12565,7 @@ func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownResponse.ProtoReflect.Descriptor instead.
 func (*ShutdownResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{190}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ShutdownResponse) GetShutdown() *ShutdownInfo {
@@ -12443,7 +12583,7 @@ type ShutdownCancelRequest struct {
 
 func (x *ShutdownCancelRequest) Reset() {
 	*x = ShutdownCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12455,7 +12595,7 @@ func (x *ShutdownCancelRequest) String() string {
 func (*ShutdownCancelRequest) ProtoMessage() {}
 
 func (x *ShutdownCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12468,7 +12608,7 @@ func (x *ShutdownCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownCancelRequest.ProtoReflect.Descriptor instead.
 func (*ShutdownCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{191}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{194}
 }
 
 type ShutdownCancelResponse struct {
@@ -12479,7 +12619,7 @@ type ShutdownCancelResponse struct {
 
 func (x *ShutdownCancelResponse) Reset() {
 	*x = ShutdownCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12491,7 +12631,7 @@ func (x *ShutdownCancelResponse) String() string {
 func (*ShutdownCancelResponse) ProtoMessage() {}
 
 func (x *ShutdownCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12504,7 +12644,7 @@ func (x *ShutdownCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownCancelResponse.ProtoReflect.Descriptor instead.
 func (*ShutdownCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{192}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{195}
 }
 
 type ShutdownInfo struct {
@@ -12523,7 +12663,7 @@ type ShutdownInfo struct {
 
 func (x *ShutdownInfo) Reset() {
 	*x = ShutdownInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12535,7 +12675,7 @@ func (x *ShutdownInfo) String() string {
 func (*ShutdownInfo) ProtoMessage() {}
 
 func (x *ShutdownInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12548,7 +12688,7 @@ func (x *ShutdownInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownInfo.ProtoReflect.Descriptor instead.
 func (*ShutdownInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{193}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *ShutdownInfo) GetState() string {
@@ -12616,7 +12756,7 @@ type ShutdownPlanRequest struct {
 
 func (x *ShutdownPlanRequest) Reset() {
 	*x = ShutdownPlanRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12628,7 +12768,7 @@ func (x *ShutdownPlanRequest) String() string {
 func (*ShutdownPlanRequest) ProtoMessage() {}
 
 func (x *ShutdownPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12641,7 +12781,7 @@ func (x *ShutdownPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownPlanRequest.ProtoReflect.Descriptor instead.
 func (*ShutdownPlanRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{194}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *ShutdownPlanRequest) GetStop() bool {
@@ -12664,7 +12804,7 @@ type ShutdownPlanResponse struct {
 
 func (x *ShutdownPlanResponse) Reset() {
 	*x = ShutdownPlanResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12676,7 +12816,7 @@ func (x *ShutdownPlanResponse) String() string {
 func (*ShutdownPlanResponse) ProtoMessage() {}
 
 func (x *ShutdownPlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12689,7 +12829,7 @@ func (x *ShutdownPlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownPlanResponse.ProtoReflect.Descriptor instead.
 func (*ShutdownPlanResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{195}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *ShutdownPlanResponse) GetWaves() []*ShutdownWave {
@@ -12740,7 +12880,7 @@ type ShutdownWave struct {
 
 func (x *ShutdownWave) Reset() {
 	*x = ShutdownWave{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12752,7 +12892,7 @@ func (x *ShutdownWave) String() string {
 func (*ShutdownWave) ProtoMessage() {}
 
 func (x *ShutdownWave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12765,7 +12905,7 @@ func (x *ShutdownWave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownWave.ProtoReflect.Descriptor instead.
 func (*ShutdownWave) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{196}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *ShutdownWave) GetSaved() []string {
@@ -12806,7 +12946,7 @@ type DisarmRequest struct {
 
 func (x *DisarmRequest) Reset() {
 	*x = DisarmRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12818,7 +12958,7 @@ func (x *DisarmRequest) String() string {
 func (*DisarmRequest) ProtoMessage() {}
 
 func (x *DisarmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12831,7 +12971,7 @@ func (x *DisarmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmRequest.ProtoReflect.Descriptor instead.
 func (*DisarmRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{197}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *DisarmRequest) GetForMs() int64 {
@@ -12857,7 +12997,7 @@ type DisarmResponse struct {
 
 func (x *DisarmResponse) Reset() {
 	*x = DisarmResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12869,7 +13009,7 @@ func (x *DisarmResponse) String() string {
 func (*DisarmResponse) ProtoMessage() {}
 
 func (x *DisarmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12882,7 +13022,7 @@ func (x *DisarmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmResponse.ProtoReflect.Descriptor instead.
 func (*DisarmResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{198}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *DisarmResponse) GetDisarmed() *DisarmInfo {
@@ -12903,7 +13043,7 @@ type DisarmInfo struct {
 
 func (x *DisarmInfo) Reset() {
 	*x = DisarmInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12915,7 +13055,7 @@ func (x *DisarmInfo) String() string {
 func (*DisarmInfo) ProtoMessage() {}
 
 func (x *DisarmInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12928,7 +13068,7 @@ func (x *DisarmInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmInfo.ProtoReflect.Descriptor instead.
 func (*DisarmInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{199}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *DisarmInfo) GetLeftMs() int64 {
@@ -12960,7 +13100,7 @@ type ArmRequest struct {
 
 func (x *ArmRequest) Reset() {
 	*x = ArmRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12972,7 +13112,7 @@ func (x *ArmRequest) String() string {
 func (*ArmRequest) ProtoMessage() {}
 
 func (x *ArmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12985,7 +13125,7 @@ func (x *ArmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArmRequest.ProtoReflect.Descriptor instead.
 func (*ArmRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{200}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{203}
 }
 
 type ArmResponse struct {
@@ -12996,7 +13136,7 @@ type ArmResponse struct {
 
 func (x *ArmResponse) Reset() {
 	*x = ArmResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13008,7 +13148,7 @@ func (x *ArmResponse) String() string {
 func (*ArmResponse) ProtoMessage() {}
 
 func (x *ArmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13021,7 +13161,7 @@ func (x *ArmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArmResponse.ProtoReflect.Descriptor instead.
 func (*ArmResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{201}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{204}
 }
 
 type StatusRequest struct {
@@ -13032,7 +13172,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13044,7 +13184,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13057,7 +13197,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{202}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{205}
 }
 
 type StatusResponse struct {
@@ -13084,13 +13224,21 @@ type StatusResponse struct {
 	Problems        []*ProblemInfo         `protobuf:"bytes,800,rep,name=problems,proto3" json:"problems,omitempty"`                  // most severe first
 	SanPaths        []*SanPathInfo         `protobuf:"bytes,1260,rep,name=san_paths,json=sanPaths,proto3" json:"san_paths,omitempty"` // the paths to disks that have several portals
 	Shutdown        *ShutdownInfo          `protobuf:"bytes,1700,opt,name=shutdown,proto3" json:"shutdown,omitempty"`                 // unset: the cluster is not shut down
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// healthy: every promise was checked and holds; unconfirmed: no problem is known, but evidence is missing;
+	// acknowledged: all problems are; warning or error: the worst problem that is not. Empty from earlier versions.
+	Verdict          string                 `protobuf:"bytes,2240,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	Unconfirmed      []*NoticeInfo          `protobuf:"bytes,2241,rep,name=unconfirmed,proto3" json:"unconfirmed,omitempty"` // the evidence that is missing
+	Setup            []*NoticeInfo          `protobuf:"bytes,2242,rep,name=setup,proto3" json:"setup,omitempty"`             // what is left to set up; it does not affect the verdict
+	Promises         []*PromiseInfo         `protobuf:"bytes,2243,rep,name=promises,proto3" json:"promises,omitempty"`
+	Findings         []*FindingInfo         `protobuf:"bytes,2244,rep,name=findings,proto3" json:"findings,omitempty"` // the results of checks, one for each object; problems and unconfirmed summarize them
+	Acknowledgements []*AcknowledgementInfo `protobuf:"bytes,2245,rep,name=acknowledgements,proto3" json:"acknowledgements,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13102,7 +13250,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13115,7 +13263,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{203}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *StatusResponse) GetCluster() *ClusterInfo {
@@ -13272,6 +13420,340 @@ func (x *StatusResponse) GetShutdown() *ShutdownInfo {
 	return nil
 }
 
+func (x *StatusResponse) GetVerdict() string {
+	if x != nil {
+		return x.Verdict
+	}
+	return ""
+}
+
+func (x *StatusResponse) GetUnconfirmed() []*NoticeInfo {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetSetup() []*NoticeInfo {
+	if x != nil {
+		return x.Setup
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetPromises() []*PromiseInfo {
+	if x != nil {
+		return x.Promises
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetFindings() []*FindingInfo {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetAcknowledgements() []*AcknowledgementInfo {
+	if x != nil {
+		return x.Acknowledgements
+	}
+	return nil
+}
+
+// PromiseInfo is something that the cluster checks all the time.
+type PromiseInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	CodedText     *messagepb.Message     `protobuf:"bytes,3002,opt,name=coded_text,json=codedText,proto3" json:"coded_text,omitempty"`
+	State         string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`                          // holds, unconfirmed, acknowledged, broken, or unused if nothing is set up that needs it
+	MaxAgeMs      int64                  `protobuf:"varint,4,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"` // the highest age of its evidence
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PromiseInfo) Reset() {
+	*x = PromiseInfo{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PromiseInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PromiseInfo) ProtoMessage() {}
+
+func (x *PromiseInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PromiseInfo.ProtoReflect.Descriptor instead.
+func (*PromiseInfo) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{207}
+}
+
+func (x *PromiseInfo) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PromiseInfo) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *PromiseInfo) GetCodedText() *messagepb.Message {
+	if x != nil {
+		return x.CodedText
+	}
+	return nil
+}
+
+func (x *PromiseInfo) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *PromiseInfo) GetMaxAgeMs() int64 {
+	if x != nil {
+		return x.MaxAgeMs
+	}
+	return 0
+}
+
+// NoticeInfo is something to know that is not a problem.
+type NoticeInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	CodedText     *messagepb.Message     `protobuf:"bytes,3001,opt,name=coded_text,json=codedText,proto3" json:"coded_text,omitempty"`
+	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"` // a command that helps, if there is one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NoticeInfo) Reset() {
+	*x = NoticeInfo{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NoticeInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NoticeInfo) ProtoMessage() {}
+
+func (x *NoticeInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NoticeInfo.ProtoReflect.Descriptor instead.
+func (*NoticeInfo) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{208}
+}
+
+func (x *NoticeInfo) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *NoticeInfo) GetCodedText() *messagepb.Message {
+	if x != nil {
+		return x.CodedText
+	}
+	return nil
+}
+
+func (x *NoticeInfo) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+// FindingInfo is a promise that is broken or unconfirmed for one object.
+type FindingInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Promise       string                 `protobuf:"bytes,1,opt,name=promise,proto3" json:"promise,omitempty"`
+	Code          string                 `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"` // of the problem or the notice
+	Subject       string                 `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
+	OfVm          bool                   `protobuf:"varint,4,opt,name=of_vm,json=ofVm,proto3" json:"of_vm,omitempty"` // the subject is a VM or a group
+	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindingInfo) Reset() {
+	*x = FindingInfo{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindingInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindingInfo) ProtoMessage() {}
+
+func (x *FindingInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindingInfo.ProtoReflect.Descriptor instead.
+func (*FindingInfo) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{209}
+}
+
+func (x *FindingInfo) GetPromise() string {
+	if x != nil {
+		return x.Promise
+	}
+	return ""
+}
+
+func (x *FindingInfo) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *FindingInfo) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *FindingInfo) GetOfVm() bool {
+	if x != nil {
+		return x.OfVm
+	}
+	return false
+}
+
+func (x *FindingInfo) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *FindingInfo) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
+}
+
+// AcknowledgementInfo says who has marked a problem as known.
+type AcknowledgementInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Problem       string                 `protobuf:"bytes,1,opt,name=problem,proto3" json:"problem,omitempty"` // its ID
+	Why           string                 `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	By            string                 `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`
+	UntilMs       int64                  `protobuf:"varint,4,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcknowledgementInfo) Reset() {
+	*x = AcknowledgementInfo{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcknowledgementInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcknowledgementInfo) ProtoMessage() {}
+
+func (x *AcknowledgementInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcknowledgementInfo.ProtoReflect.Descriptor instead.
+func (*AcknowledgementInfo) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{210}
+}
+
+func (x *AcknowledgementInfo) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *AcknowledgementInfo) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *AcknowledgementInfo) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *AcknowledgementInfo) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
 // SanPathInfo is one node's path to a disk over one iSCSI portal.
 type SanPathInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -13288,7 +13770,7 @@ type SanPathInfo struct {
 
 func (x *SanPathInfo) Reset() {
 	*x = SanPathInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13300,7 +13782,7 @@ func (x *SanPathInfo) String() string {
 func (*SanPathInfo) ProtoMessage() {}
 
 func (x *SanPathInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13313,7 +13795,7 @@ func (x *SanPathInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanPathInfo.ProtoReflect.Descriptor instead.
 func (*SanPathInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{204}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *SanPathInfo) GetNode() string {
@@ -13369,20 +13851,22 @@ func (x *SanPathInfo) GetReason() string {
 type ProblemInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Severity      string                 `protobuf:"bytes,1,opt,name=severity,proto3" json:"severity,omitempty"` // error, warning
-	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`         // quorum, witness, node, version, watchdog, volume, path, san-path, space, machine, group, network, reserve, disarmed, update, devices, machine-type, capacity, stop-timeout
+	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`         // quorum, witness, node, version, watchdog, volume, path, san-path, space, machine, group, network, reserve, disarmed, update, devices, machine-type, capacity, stop-timeout, and others
 	Subject       string                 `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`   // the name of the affected object; empty: the cluster
 	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	CodedText     *messagepb.Message     `protobuf:"bytes,3004,opt,name=coded_text,json=codedText,proto3" json:"coded_text,omitempty"`
 	Means         string                 `protobuf:"bytes,5,opt,name=means,proto3" json:"means,omitempty"`
 	Remedy        string                 `protobuf:"bytes,6,opt,name=remedy,proto3" json:"remedy,omitempty"`
-	Action        string                 `protobuf:"bytes,7,opt,name=action,proto3" json:"action,omitempty"` // the command with which the remedy ends, if it has one
+	Action        string                 `protobuf:"bytes,7,opt,name=action,proto3" json:"action,omitempty"`             // the command with which the remedy ends, if it has one
+	Id            string                 `protobuf:"bytes,8,opt,name=id,proto3" json:"id,omitempty"`                     // stays the same while the problem lasts and is about the same objects
+	Acknowledged  *AcknowledgementInfo   `protobuf:"bytes,9,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"` // unset: it is not acknowledged
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProblemInfo) Reset() {
 	*x = ProblemInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13394,7 +13878,7 @@ func (x *ProblemInfo) String() string {
 func (*ProblemInfo) ProtoMessage() {}
 
 func (x *ProblemInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13407,7 +13891,7 @@ func (x *ProblemInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemInfo.ProtoReflect.Descriptor instead.
 func (*ProblemInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{205}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *ProblemInfo) GetSeverity() string {
@@ -13466,6 +13950,20 @@ func (x *ProblemInfo) GetAction() string {
 	return ""
 }
 
+func (x *ProblemInfo) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ProblemInfo) GetAcknowledged() *AcknowledgementInfo {
+	if x != nil {
+		return x.Acknowledged
+	}
+	return nil
+}
+
 // GroupSetRequest changes only the fields that are set.
 type GroupSetRequest struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
@@ -13491,7 +13989,7 @@ type GroupSetRequest struct {
 
 func (x *GroupSetRequest) Reset() {
 	*x = GroupSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13503,7 +14001,7 @@ func (x *GroupSetRequest) String() string {
 func (*GroupSetRequest) ProtoMessage() {}
 
 func (x *GroupSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13516,7 +14014,7 @@ func (x *GroupSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSetRequest.ProtoReflect.Descriptor instead.
 func (*GroupSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{206}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *GroupSetRequest) GetName() string {
@@ -13640,7 +14138,7 @@ type GroupNames struct {
 
 func (x *GroupNames) Reset() {
 	*x = GroupNames{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13652,7 +14150,7 @@ func (x *GroupNames) String() string {
 func (*GroupNames) ProtoMessage() {}
 
 func (x *GroupNames) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13665,7 +14163,7 @@ func (x *GroupNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupNames.ProtoReflect.Descriptor instead.
 func (*GroupNames) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{207}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *GroupNames) GetNames() []string {
@@ -13684,7 +14182,7 @@ type NodeNames struct {
 
 func (x *NodeNames) Reset() {
 	*x = NodeNames{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13696,7 +14194,7 @@ func (x *NodeNames) String() string {
 func (*NodeNames) ProtoMessage() {}
 
 func (x *NodeNames) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13709,7 +14207,7 @@ func (x *NodeNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeNames.ProtoReflect.Descriptor instead.
 func (*NodeNames) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{208}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *NodeNames) GetNames() []string {
@@ -13728,7 +14226,7 @@ type GroupSetResponse struct {
 
 func (x *GroupSetResponse) Reset() {
 	*x = GroupSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13740,7 +14238,7 @@ func (x *GroupSetResponse) String() string {
 func (*GroupSetResponse) ProtoMessage() {}
 
 func (x *GroupSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13753,7 +14251,7 @@ func (x *GroupSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSetResponse.ProtoReflect.Descriptor instead.
 func (*GroupSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{209}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *GroupSetResponse) GetGroup() *GroupInfo {
@@ -13772,7 +14270,7 @@ type RuleSetRequest struct {
 
 func (x *RuleSetRequest) Reset() {
 	*x = RuleSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13784,7 +14282,7 @@ func (x *RuleSetRequest) String() string {
 func (*RuleSetRequest) ProtoMessage() {}
 
 func (x *RuleSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13797,7 +14295,7 @@ func (x *RuleSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSetRequest.ProtoReflect.Descriptor instead.
 func (*RuleSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{210}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *RuleSetRequest) GetRule() *RuleInfo {
@@ -13816,7 +14314,7 @@ type RuleSetResponse struct {
 
 func (x *RuleSetResponse) Reset() {
 	*x = RuleSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13828,7 +14326,7 @@ func (x *RuleSetResponse) String() string {
 func (*RuleSetResponse) ProtoMessage() {}
 
 func (x *RuleSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13841,7 +14339,7 @@ func (x *RuleSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSetResponse.ProtoReflect.Descriptor instead.
 func (*RuleSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{211}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *RuleSetResponse) GetRule() *RuleInfo {
@@ -13860,7 +14358,7 @@ type RuleRemoveRequest struct {
 
 func (x *RuleRemoveRequest) Reset() {
 	*x = RuleRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13872,7 +14370,7 @@ func (x *RuleRemoveRequest) String() string {
 func (*RuleRemoveRequest) ProtoMessage() {}
 
 func (x *RuleRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13885,7 +14383,7 @@ func (x *RuleRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleRemoveRequest.ProtoReflect.Descriptor instead.
 func (*RuleRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{212}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *RuleRemoveRequest) GetName() string {
@@ -13903,7 +14401,7 @@ type RuleRemoveResponse struct {
 
 func (x *RuleRemoveResponse) Reset() {
 	*x = RuleRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13915,7 +14413,7 @@ func (x *RuleRemoveResponse) String() string {
 func (*RuleRemoveResponse) ProtoMessage() {}
 
 func (x *RuleRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13928,7 +14426,7 @@ func (x *RuleRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleRemoveResponse.ProtoReflect.Descriptor instead.
 func (*RuleRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{213}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{220}
 }
 
 type ExplainRequest struct {
@@ -13940,7 +14438,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13952,7 +14450,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13965,7 +14463,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{214}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *ExplainRequest) GetGroup() string {
@@ -13990,7 +14488,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14002,7 +14500,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14015,7 +14513,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{215}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *ExplainResponse) GetGroup() *GroupInfo {
@@ -14078,7 +14576,7 @@ type NodeVerdict struct {
 
 func (x *NodeVerdict) Reset() {
 	*x = NodeVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14090,7 +14588,7 @@ func (x *NodeVerdict) String() string {
 func (*NodeVerdict) ProtoMessage() {}
 
 func (x *NodeVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14103,7 +14601,7 @@ func (x *NodeVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVerdict.ProtoReflect.Descriptor instead.
 func (*NodeVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{216}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *NodeVerdict) GetNode() string {
@@ -14136,7 +14634,7 @@ type PlanRequest struct {
 
 func (x *PlanRequest) Reset() {
 	*x = PlanRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14148,7 +14646,7 @@ func (x *PlanRequest) String() string {
 func (*PlanRequest) ProtoMessage() {}
 
 func (x *PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14161,7 +14659,7 @@ func (x *PlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanRequest.ProtoReflect.Descriptor instead.
 func (*PlanRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{217}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *PlanRequest) GetLost() []string {
@@ -14182,7 +14680,7 @@ type PlanResponse struct {
 
 func (x *PlanResponse) Reset() {
 	*x = PlanResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14194,7 +14692,7 @@ func (x *PlanResponse) String() string {
 func (*PlanResponse) ProtoMessage() {}
 
 func (x *PlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14207,7 +14705,7 @@ func (x *PlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanResponse.ProtoReflect.Descriptor instead.
 func (*PlanResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{218}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *PlanResponse) GetItems() []*PlanItem {
@@ -14246,7 +14744,7 @@ type PlanItem struct {
 
 func (x *PlanItem) Reset() {
 	*x = PlanItem{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14258,7 +14756,7 @@ func (x *PlanItem) String() string {
 func (*PlanItem) ProtoMessage() {}
 
 func (x *PlanItem) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14271,7 +14769,7 @@ func (x *PlanItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanItem.ProtoReflect.Descriptor instead.
 func (*PlanItem) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{219}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *PlanItem) GetName() string {
@@ -14338,7 +14836,7 @@ type VirtualNetworkInfo struct {
 
 func (x *VirtualNetworkInfo) Reset() {
 	*x = VirtualNetworkInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14350,7 +14848,7 @@ func (x *VirtualNetworkInfo) String() string {
 func (*VirtualNetworkInfo) ProtoMessage() {}
 
 func (x *VirtualNetworkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14363,7 +14861,7 @@ func (x *VirtualNetworkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkInfo.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{220}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *VirtualNetworkInfo) GetName() string {
@@ -14421,7 +14919,7 @@ type VirtualNetworkNode struct {
 
 func (x *VirtualNetworkNode) Reset() {
 	*x = VirtualNetworkNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14433,7 +14931,7 @@ func (x *VirtualNetworkNode) String() string {
 func (*VirtualNetworkNode) ProtoMessage() {}
 
 func (x *VirtualNetworkNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14446,7 +14944,7 @@ func (x *VirtualNetworkNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkNode.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{221}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *VirtualNetworkNode) GetNode() string {
@@ -14498,7 +14996,7 @@ type VirtualNetworkSetRequest struct {
 
 func (x *VirtualNetworkSetRequest) Reset() {
 	*x = VirtualNetworkSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14510,7 +15008,7 @@ func (x *VirtualNetworkSetRequest) String() string {
 func (*VirtualNetworkSetRequest) ProtoMessage() {}
 
 func (x *VirtualNetworkSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14523,7 +15021,7 @@ func (x *VirtualNetworkSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSetRequest.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{222}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *VirtualNetworkSetRequest) GetName() string {
@@ -14577,7 +15075,7 @@ type VirtualNetworkSetResponse struct {
 
 func (x *VirtualNetworkSetResponse) Reset() {
 	*x = VirtualNetworkSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14589,7 +15087,7 @@ func (x *VirtualNetworkSetResponse) String() string {
 func (*VirtualNetworkSetResponse) ProtoMessage() {}
 
 func (x *VirtualNetworkSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14602,7 +15100,7 @@ func (x *VirtualNetworkSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSetResponse.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{223}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *VirtualNetworkSetResponse) GetNetwork() *VirtualNetworkInfo {
@@ -14621,7 +15119,7 @@ type VirtualNetworkRemoveRequest struct {
 
 func (x *VirtualNetworkRemoveRequest) Reset() {
 	*x = VirtualNetworkRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14633,7 +15131,7 @@ func (x *VirtualNetworkRemoveRequest) String() string {
 func (*VirtualNetworkRemoveRequest) ProtoMessage() {}
 
 func (x *VirtualNetworkRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14646,7 +15144,7 @@ func (x *VirtualNetworkRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemoveRequest.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{224}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *VirtualNetworkRemoveRequest) GetName() string {
@@ -14664,7 +15162,7 @@ type VirtualNetworkRemoveResponse struct {
 
 func (x *VirtualNetworkRemoveResponse) Reset() {
 	*x = VirtualNetworkRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14676,7 +15174,7 @@ func (x *VirtualNetworkRemoveResponse) String() string {
 func (*VirtualNetworkRemoveResponse) ProtoMessage() {}
 
 func (x *VirtualNetworkRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14689,7 +15187,7 @@ func (x *VirtualNetworkRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemoveResponse.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{225}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{232}
 }
 
 type NetworkInfo struct {
@@ -14709,7 +15207,7 @@ type NetworkInfo struct {
 
 func (x *NetworkInfo) Reset() {
 	*x = NetworkInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14721,7 +15219,7 @@ func (x *NetworkInfo) String() string {
 func (*NetworkInfo) ProtoMessage() {}
 
 func (x *NetworkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14734,7 +15232,7 @@ func (x *NetworkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkInfo.ProtoReflect.Descriptor instead.
 func (*NetworkInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{226}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *NetworkInfo) GetName() string {
@@ -14810,7 +15308,7 @@ type NetworkAddress struct {
 
 func (x *NetworkAddress) Reset() {
 	*x = NetworkAddress{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14822,7 +15320,7 @@ func (x *NetworkAddress) String() string {
 func (*NetworkAddress) ProtoMessage() {}
 
 func (x *NetworkAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14835,7 +15333,7 @@ func (x *NetworkAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkAddress.ProtoReflect.Descriptor instead.
 func (*NetworkAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{227}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *NetworkAddress) GetNode() string {
@@ -14863,7 +15361,7 @@ type ClusterSetRequest struct {
 
 func (x *ClusterSetRequest) Reset() {
 	*x = ClusterSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14875,7 +15373,7 @@ func (x *ClusterSetRequest) String() string {
 func (*ClusterSetRequest) ProtoMessage() {}
 
 func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14888,7 +15386,7 @@ func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{228}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *ClusterSetRequest) GetIp() string {
@@ -14921,7 +15419,7 @@ type ClusterSetResponse struct {
 
 func (x *ClusterSetResponse) Reset() {
 	*x = ClusterSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14933,7 +15431,7 @@ func (x *ClusterSetResponse) String() string {
 func (*ClusterSetResponse) ProtoMessage() {}
 
 func (x *ClusterSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14946,7 +15444,7 @@ func (x *ClusterSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetResponse.ProtoReflect.Descriptor instead.
 func (*ClusterSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{229}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *ClusterSetResponse) GetCluster() *ClusterInfo {
@@ -14964,7 +15462,7 @@ type ClusterCpuRequest struct {
 
 func (x *ClusterCpuRequest) Reset() {
 	*x = ClusterCpuRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14976,7 +15474,7 @@ func (x *ClusterCpuRequest) String() string {
 func (*ClusterCpuRequest) ProtoMessage() {}
 
 func (x *ClusterCpuRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14989,7 +15487,7 @@ func (x *ClusterCpuRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuRequest.ProtoReflect.Descriptor instead.
 func (*ClusterCpuRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{230}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{237}
 }
 
 type ClusterCpuSetRequest struct {
@@ -15002,7 +15500,7 @@ type ClusterCpuSetRequest struct {
 
 func (x *ClusterCpuSetRequest) Reset() {
 	*x = ClusterCpuSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15014,7 +15512,7 @@ func (x *ClusterCpuSetRequest) String() string {
 func (*ClusterCpuSetRequest) ProtoMessage() {}
 
 func (x *ClusterCpuSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15027,7 +15525,7 @@ func (x *ClusterCpuSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterCpuSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{231}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *ClusterCpuSetRequest) GetModel() string {
@@ -15060,7 +15558,7 @@ type ClusterCpuResponse struct {
 
 func (x *ClusterCpuResponse) Reset() {
 	*x = ClusterCpuResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15072,7 +15570,7 @@ func (x *ClusterCpuResponse) String() string {
 func (*ClusterCpuResponse) ProtoMessage() {}
 
 func (x *ClusterCpuResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15085,7 +15583,7 @@ func (x *ClusterCpuResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuResponse.ProtoReflect.Descriptor instead.
 func (*ClusterCpuResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{232}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *ClusterCpuResponse) GetModel() string {
@@ -15161,7 +15659,7 @@ type CpuNode struct {
 
 func (x *CpuNode) Reset() {
 	*x = CpuNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15173,7 +15671,7 @@ func (x *CpuNode) String() string {
 func (*CpuNode) ProtoMessage() {}
 
 func (x *CpuNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15186,7 +15684,7 @@ func (x *CpuNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuNode.ProtoReflect.Descriptor instead.
 func (*CpuNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{233}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *CpuNode) GetName() string {
@@ -15266,7 +15764,7 @@ type CpuMachine struct {
 
 func (x *CpuMachine) Reset() {
 	*x = CpuMachine{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15278,7 +15776,7 @@ func (x *CpuMachine) String() string {
 func (*CpuMachine) ProtoMessage() {}
 
 func (x *CpuMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15291,7 +15789,7 @@ func (x *CpuMachine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuMachine.ProtoReflect.Descriptor instead.
 func (*CpuMachine) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{234}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *CpuMachine) GetName() string {
@@ -15344,7 +15842,7 @@ type ClusterUpgradeRequest struct {
 
 func (x *ClusterUpgradeRequest) Reset() {
 	*x = ClusterUpgradeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15356,7 +15854,7 @@ func (x *ClusterUpgradeRequest) String() string {
 func (*ClusterUpgradeRequest) ProtoMessage() {}
 
 func (x *ClusterUpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15369,7 +15867,7 @@ func (x *ClusterUpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgradeRequest.ProtoReflect.Descriptor instead.
 func (*ClusterUpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{235}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{242}
 }
 
 type ClusterUpgradeResponse struct {
@@ -15382,7 +15880,7 @@ type ClusterUpgradeResponse struct {
 
 func (x *ClusterUpgradeResponse) Reset() {
 	*x = ClusterUpgradeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15394,7 +15892,7 @@ func (x *ClusterUpgradeResponse) String() string {
 func (*ClusterUpgradeResponse) ProtoMessage() {}
 
 func (x *ClusterUpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15407,7 +15905,7 @@ func (x *ClusterUpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgradeResponse.ProtoReflect.Descriptor instead.
 func (*ClusterUpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{236}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *ClusterUpgradeResponse) GetFrom() uint32 {
@@ -15433,7 +15931,7 @@ type ClusterBackupRequest struct {
 
 func (x *ClusterBackupRequest) Reset() {
 	*x = ClusterBackupRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15445,7 +15943,7 @@ func (x *ClusterBackupRequest) String() string {
 func (*ClusterBackupRequest) ProtoMessage() {}
 
 func (x *ClusterBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15458,7 +15956,7 @@ func (x *ClusterBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBackupRequest.ProtoReflect.Descriptor instead.
 func (*ClusterBackupRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{237}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *ClusterBackupRequest) GetPassphrase() string {
@@ -15477,7 +15975,7 @@ type ClusterBackupResponse struct {
 
 func (x *ClusterBackupResponse) Reset() {
 	*x = ClusterBackupResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15489,7 +15987,7 @@ func (x *ClusterBackupResponse) String() string {
 func (*ClusterBackupResponse) ProtoMessage() {}
 
 func (x *ClusterBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15502,7 +16000,7 @@ func (x *ClusterBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBackupResponse.ProtoReflect.Descriptor instead.
 func (*ClusterBackupResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{238}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *ClusterBackupResponse) GetFile() []byte {
@@ -15525,7 +16023,7 @@ type ClusterRestoreRequest struct {
 
 func (x *ClusterRestoreRequest) Reset() {
 	*x = ClusterRestoreRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15537,7 +16035,7 @@ func (x *ClusterRestoreRequest) String() string {
 func (*ClusterRestoreRequest) ProtoMessage() {}
 
 func (x *ClusterRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15550,7 +16048,7 @@ func (x *ClusterRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRestoreRequest.ProtoReflect.Descriptor instead.
 func (*ClusterRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{239}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *ClusterRestoreRequest) GetFile() []byte {
@@ -15597,7 +16095,7 @@ type ClusterDestroyRequest struct {
 
 func (x *ClusterDestroyRequest) Reset() {
 	*x = ClusterDestroyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15609,7 +16107,7 @@ func (x *ClusterDestroyRequest) String() string {
 func (*ClusterDestroyRequest) ProtoMessage() {}
 
 func (x *ClusterDestroyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15622,7 +16120,7 @@ func (x *ClusterDestroyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterDestroyRequest.ProtoReflect.Descriptor instead.
 func (*ClusterDestroyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{240}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *ClusterDestroyRequest) GetName() string {
@@ -15641,7 +16139,7 @@ type ConfigExportRequest struct {
 
 func (x *ConfigExportRequest) Reset() {
 	*x = ConfigExportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15653,7 +16151,7 @@ func (x *ConfigExportRequest) String() string {
 func (*ConfigExportRequest) ProtoMessage() {}
 
 func (x *ConfigExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15666,7 +16164,7 @@ func (x *ConfigExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigExportRequest.ProtoReflect.Descriptor instead.
 func (*ConfigExportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{241}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *ConfigExportRequest) GetUser() string {
@@ -15690,7 +16188,7 @@ type ConfigExportResponse struct {
 
 func (x *ConfigExportResponse) Reset() {
 	*x = ConfigExportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15702,7 +16200,7 @@ func (x *ConfigExportResponse) String() string {
 func (*ConfigExportResponse) ProtoMessage() {}
 
 func (x *ConfigExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15715,7 +16213,7 @@ func (x *ConfigExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigExportResponse.ProtoReflect.Descriptor instead.
 func (*ConfigExportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{242}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *ConfigExportResponse) GetCluster() string {
@@ -15773,7 +16271,7 @@ type UserAddRequest struct {
 
 func (x *UserAddRequest) Reset() {
 	*x = UserAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15785,7 +16283,7 @@ func (x *UserAddRequest) String() string {
 func (*UserAddRequest) ProtoMessage() {}
 
 func (x *UserAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15798,7 +16296,7 @@ func (x *UserAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserAddRequest.ProtoReflect.Descriptor instead.
 func (*UserAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{243}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *UserAddRequest) GetUser() string {
@@ -15831,7 +16329,7 @@ type UserRenewRequest struct {
 
 func (x *UserRenewRequest) Reset() {
 	*x = UserRenewRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15843,7 +16341,7 @@ func (x *UserRenewRequest) String() string {
 func (*UserRenewRequest) ProtoMessage() {}
 
 func (x *UserRenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15856,7 +16354,7 @@ func (x *UserRenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserRenewRequest.ProtoReflect.Descriptor instead.
 func (*UserRenewRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{244}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *UserRenewRequest) GetSigningRequest() []byte {
@@ -15876,7 +16374,7 @@ type UserRenewResponse struct {
 
 func (x *UserRenewResponse) Reset() {
 	*x = UserRenewResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15888,7 +16386,7 @@ func (x *UserRenewResponse) String() string {
 func (*UserRenewResponse) ProtoMessage() {}
 
 func (x *UserRenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15901,7 +16399,7 @@ func (x *UserRenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserRenewResponse.ProtoReflect.Descriptor instead.
 func (*UserRenewResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{245}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *UserRenewResponse) GetCertificate() []byte {
@@ -15928,7 +16426,7 @@ type GrantInfo struct {
 
 func (x *GrantInfo) Reset() {
 	*x = GrantInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15940,7 +16438,7 @@ func (x *GrantInfo) String() string {
 func (*GrantInfo) ProtoMessage() {}
 
 func (x *GrantInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15953,7 +16451,7 @@ func (x *GrantInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantInfo.ProtoReflect.Descriptor instead.
 func (*GrantInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{246}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *GrantInfo) GetRole() string {
@@ -15988,7 +16486,7 @@ type AccountInfo struct {
 
 func (x *AccountInfo) Reset() {
 	*x = AccountInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16000,7 +16498,7 @@ func (x *AccountInfo) String() string {
 func (*AccountInfo) ProtoMessage() {}
 
 func (x *AccountInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16013,7 +16511,7 @@ func (x *AccountInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountInfo.ProtoReflect.Descriptor instead.
 func (*AccountInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{247}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *AccountInfo) GetName() string {
@@ -16094,7 +16592,7 @@ type AccountListRequest struct {
 
 func (x *AccountListRequest) Reset() {
 	*x = AccountListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16106,7 +16604,7 @@ func (x *AccountListRequest) String() string {
 func (*AccountListRequest) ProtoMessage() {}
 
 func (x *AccountListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16119,7 +16617,7 @@ func (x *AccountListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountListRequest.ProtoReflect.Descriptor instead.
 func (*AccountListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{248}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{255}
 }
 
 type AccountListResponse struct {
@@ -16131,7 +16629,7 @@ type AccountListResponse struct {
 
 func (x *AccountListResponse) Reset() {
 	*x = AccountListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16143,7 +16641,7 @@ func (x *AccountListResponse) String() string {
 func (*AccountListResponse) ProtoMessage() {}
 
 func (x *AccountListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16156,7 +16654,7 @@ func (x *AccountListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountListResponse.ProtoReflect.Descriptor instead.
 func (*AccountListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{249}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *AccountListResponse) GetAccounts() []*AccountInfo {
@@ -16177,7 +16675,7 @@ type AccountAddRequest struct {
 
 func (x *AccountAddRequest) Reset() {
 	*x = AccountAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16189,7 +16687,7 @@ func (x *AccountAddRequest) String() string {
 func (*AccountAddRequest) ProtoMessage() {}
 
 func (x *AccountAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16202,7 +16700,7 @@ func (x *AccountAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountAddRequest.ProtoReflect.Descriptor instead.
 func (*AccountAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{250}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *AccountAddRequest) GetName() string {
@@ -16241,7 +16739,7 @@ type AccountSetRequest struct {
 
 func (x *AccountSetRequest) Reset() {
 	*x = AccountSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16253,7 +16751,7 @@ func (x *AccountSetRequest) String() string {
 func (*AccountSetRequest) ProtoMessage() {}
 
 func (x *AccountSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16266,7 +16764,7 @@ func (x *AccountSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountSetRequest.ProtoReflect.Descriptor instead.
 func (*AccountSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{251}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *AccountSetRequest) GetName() string {
@@ -16327,7 +16825,7 @@ type AccountRemoveRequest struct {
 
 func (x *AccountRemoveRequest) Reset() {
 	*x = AccountRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16339,7 +16837,7 @@ func (x *AccountRemoveRequest) String() string {
 func (*AccountRemoveRequest) ProtoMessage() {}
 
 func (x *AccountRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16352,7 +16850,7 @@ func (x *AccountRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountRemoveRequest.ProtoReflect.Descriptor instead.
 func (*AccountRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{252}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *AccountRemoveRequest) GetName() string {
@@ -16370,7 +16868,7 @@ type AccountRemoveResponse struct {
 
 func (x *AccountRemoveResponse) Reset() {
 	*x = AccountRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16382,7 +16880,7 @@ func (x *AccountRemoveResponse) String() string {
 func (*AccountRemoveResponse) ProtoMessage() {}
 
 func (x *AccountRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16395,7 +16893,7 @@ func (x *AccountRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountRemoveResponse.ProtoReflect.Descriptor instead.
 func (*AccountRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{253}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{260}
 }
 
 type OwnAccountRequest struct {
@@ -16406,7 +16904,7 @@ type OwnAccountRequest struct {
 
 func (x *OwnAccountRequest) Reset() {
 	*x = OwnAccountRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16418,7 +16916,7 @@ func (x *OwnAccountRequest) String() string {
 func (*OwnAccountRequest) ProtoMessage() {}
 
 func (x *OwnAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16431,7 +16929,7 @@ func (x *OwnAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnAccountRequest.ProtoReflect.Descriptor instead.
 func (*OwnAccountRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{254}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{261}
 }
 
 type OwnAccountResponse struct {
@@ -16444,7 +16942,7 @@ type OwnAccountResponse struct {
 
 func (x *OwnAccountResponse) Reset() {
 	*x = OwnAccountResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16456,7 +16954,7 @@ func (x *OwnAccountResponse) String() string {
 func (*OwnAccountResponse) ProtoMessage() {}
 
 func (x *OwnAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16469,7 +16967,7 @@ func (x *OwnAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnAccountResponse.ProtoReflect.Descriptor instead.
 func (*OwnAccountResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{255}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *OwnAccountResponse) GetAccount() *AccountInfo {
@@ -16496,7 +16994,7 @@ type OwnPasswordSetRequest struct {
 
 func (x *OwnPasswordSetRequest) Reset() {
 	*x = OwnPasswordSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16508,7 +17006,7 @@ func (x *OwnPasswordSetRequest) String() string {
 func (*OwnPasswordSetRequest) ProtoMessage() {}
 
 func (x *OwnPasswordSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16521,7 +17019,7 @@ func (x *OwnPasswordSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnPasswordSetRequest.ProtoReflect.Descriptor instead.
 func (*OwnPasswordSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{256}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *OwnPasswordSetRequest) GetPassword() string {
@@ -16546,7 +17044,7 @@ type OwnPasswordSetResponse struct {
 
 func (x *OwnPasswordSetResponse) Reset() {
 	*x = OwnPasswordSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16558,7 +17056,7 @@ func (x *OwnPasswordSetResponse) String() string {
 func (*OwnPasswordSetResponse) ProtoMessage() {}
 
 func (x *OwnPasswordSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16571,7 +17069,7 @@ func (x *OwnPasswordSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnPasswordSetResponse.ProtoReflect.Descriptor instead.
 func (*OwnPasswordSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{257}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{264}
 }
 
 type OwnSecondFactorSetRequest struct {
@@ -16586,7 +17084,7 @@ type OwnSecondFactorSetRequest struct {
 
 func (x *OwnSecondFactorSetRequest) Reset() {
 	*x = OwnSecondFactorSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16598,7 +17096,7 @@ func (x *OwnSecondFactorSetRequest) String() string {
 func (*OwnSecondFactorSetRequest) ProtoMessage() {}
 
 func (x *OwnSecondFactorSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16611,7 +17109,7 @@ func (x *OwnSecondFactorSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnSecondFactorSetRequest.ProtoReflect.Descriptor instead.
 func (*OwnSecondFactorSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{258}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *OwnSecondFactorSetRequest) GetPassword() string {
@@ -16651,7 +17149,7 @@ type OwnSecondFactorSetResponse struct {
 
 func (x *OwnSecondFactorSetResponse) Reset() {
 	*x = OwnSecondFactorSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16663,7 +17161,7 @@ func (x *OwnSecondFactorSetResponse) String() string {
 func (*OwnSecondFactorSetResponse) ProtoMessage() {}
 
 func (x *OwnSecondFactorSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16676,7 +17174,7 @@ func (x *OwnSecondFactorSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnSecondFactorSetResponse.ProtoReflect.Descriptor instead.
 func (*OwnSecondFactorSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{259}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *OwnSecondFactorSetResponse) GetRecoveryCodes() []string {
@@ -16700,7 +17198,7 @@ type LoginRequest struct {
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16712,7 +17210,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16725,7 +17223,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{260}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *LoginRequest) GetUser() string {
@@ -16783,7 +17281,7 @@ type LoginResponse struct {
 
 func (x *LoginResponse) Reset() {
 	*x = LoginResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16795,7 +17293,7 @@ func (x *LoginResponse) String() string {
 func (*LoginResponse) ProtoMessage() {}
 
 func (x *LoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16808,7 +17306,7 @@ func (x *LoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginResponse.ProtoReflect.Descriptor instead.
 func (*LoginResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{261}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *LoginResponse) GetNeedsCode() bool {
@@ -16868,7 +17366,7 @@ type DirectoryInfo struct {
 
 func (x *DirectoryInfo) Reset() {
 	*x = DirectoryInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16880,7 +17378,7 @@ func (x *DirectoryInfo) String() string {
 func (*DirectoryInfo) ProtoMessage() {}
 
 func (x *DirectoryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16893,7 +17391,7 @@ func (x *DirectoryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryInfo.ProtoReflect.Descriptor instead.
 func (*DirectoryInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{262}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *DirectoryInfo) GetName() string {
@@ -17005,7 +17503,7 @@ type DirectoryGroupInfo struct {
 
 func (x *DirectoryGroupInfo) Reset() {
 	*x = DirectoryGroupInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17017,7 +17515,7 @@ func (x *DirectoryGroupInfo) String() string {
 func (*DirectoryGroupInfo) ProtoMessage() {}
 
 func (x *DirectoryGroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17030,7 +17528,7 @@ func (x *DirectoryGroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryGroupInfo.ProtoReflect.Descriptor instead.
 func (*DirectoryGroupInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{263}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *DirectoryGroupInfo) GetId() string {
@@ -17062,7 +17560,7 @@ type DirectoryListRequest struct {
 
 func (x *DirectoryListRequest) Reset() {
 	*x = DirectoryListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17074,7 +17572,7 @@ func (x *DirectoryListRequest) String() string {
 func (*DirectoryListRequest) ProtoMessage() {}
 
 func (x *DirectoryListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17087,7 +17585,7 @@ func (x *DirectoryListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryListRequest.ProtoReflect.Descriptor instead.
 func (*DirectoryListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{264}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{271}
 }
 
 type DirectoryListResponse struct {
@@ -17099,7 +17597,7 @@ type DirectoryListResponse struct {
 
 func (x *DirectoryListResponse) Reset() {
 	*x = DirectoryListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17111,7 +17609,7 @@ func (x *DirectoryListResponse) String() string {
 func (*DirectoryListResponse) ProtoMessage() {}
 
 func (x *DirectoryListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17124,7 +17622,7 @@ func (x *DirectoryListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryListResponse.ProtoReflect.Descriptor instead.
 func (*DirectoryListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{265}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *DirectoryListResponse) GetDirectories() []*DirectoryInfo {
@@ -17146,7 +17644,7 @@ type DirectorySetRequest struct {
 
 func (x *DirectorySetRequest) Reset() {
 	*x = DirectorySetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17158,7 +17656,7 @@ func (x *DirectorySetRequest) String() string {
 func (*DirectorySetRequest) ProtoMessage() {}
 
 func (x *DirectorySetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17171,7 +17669,7 @@ func (x *DirectorySetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectorySetRequest.ProtoReflect.Descriptor instead.
 func (*DirectorySetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{266}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *DirectorySetRequest) GetDirectory() *DirectoryInfo {
@@ -17211,7 +17709,7 @@ type DirectoryRemoveRequest struct {
 
 func (x *DirectoryRemoveRequest) Reset() {
 	*x = DirectoryRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17223,7 +17721,7 @@ func (x *DirectoryRemoveRequest) String() string {
 func (*DirectoryRemoveRequest) ProtoMessage() {}
 
 func (x *DirectoryRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17236,7 +17734,7 @@ func (x *DirectoryRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRemoveRequest.ProtoReflect.Descriptor instead.
 func (*DirectoryRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{267}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *DirectoryRemoveRequest) GetName() string {
@@ -17254,7 +17752,7 @@ type DirectoryRemoveResponse struct {
 
 func (x *DirectoryRemoveResponse) Reset() {
 	*x = DirectoryRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17266,7 +17764,7 @@ func (x *DirectoryRemoveResponse) String() string {
 func (*DirectoryRemoveResponse) ProtoMessage() {}
 
 func (x *DirectoryRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17279,7 +17777,7 @@ func (x *DirectoryRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRemoveResponse.ProtoReflect.Descriptor instead.
 func (*DirectoryRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{268}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{275}
 }
 
 type DirectoryGrantRequest struct {
@@ -17293,7 +17791,7 @@ type DirectoryGrantRequest struct {
 
 func (x *DirectoryGrantRequest) Reset() {
 	*x = DirectoryGrantRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17305,7 +17803,7 @@ func (x *DirectoryGrantRequest) String() string {
 func (*DirectoryGrantRequest) ProtoMessage() {}
 
 func (x *DirectoryGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17318,7 +17816,7 @@ func (x *DirectoryGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryGrantRequest.ProtoReflect.Descriptor instead.
 func (*DirectoryGrantRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{269}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *DirectoryGrantRequest) GetDirectory() string {
@@ -17352,7 +17850,7 @@ type DirectoryLookupRequest struct {
 
 func (x *DirectoryLookupRequest) Reset() {
 	*x = DirectoryLookupRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17364,7 +17862,7 @@ func (x *DirectoryLookupRequest) String() string {
 func (*DirectoryLookupRequest) ProtoMessage() {}
 
 func (x *DirectoryLookupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17377,7 +17875,7 @@ func (x *DirectoryLookupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryLookupRequest.ProtoReflect.Descriptor instead.
 func (*DirectoryLookupRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{270}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *DirectoryLookupRequest) GetDirectory() string {
@@ -17407,7 +17905,7 @@ type DirectoryLookupResponse struct {
 
 func (x *DirectoryLookupResponse) Reset() {
 	*x = DirectoryLookupResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17419,7 +17917,7 @@ func (x *DirectoryLookupResponse) String() string {
 func (*DirectoryLookupResponse) ProtoMessage() {}
 
 func (x *DirectoryLookupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17432,7 +17930,7 @@ func (x *DirectoryLookupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryLookupResponse.ProtoReflect.Descriptor instead.
 func (*DirectoryLookupResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{271}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *DirectoryLookupResponse) GetUser() string {
@@ -17479,7 +17977,7 @@ type DirectoryCheckRequest struct {
 
 func (x *DirectoryCheckRequest) Reset() {
 	*x = DirectoryCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17491,7 +17989,7 @@ func (x *DirectoryCheckRequest) String() string {
 func (*DirectoryCheckRequest) ProtoMessage() {}
 
 func (x *DirectoryCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17504,7 +18002,7 @@ func (x *DirectoryCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryCheckRequest.ProtoReflect.Descriptor instead.
 func (*DirectoryCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{272}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *DirectoryCheckRequest) GetDirectory() string {
@@ -17523,7 +18021,7 @@ type DirectoryCheckResponse struct {
 
 func (x *DirectoryCheckResponse) Reset() {
 	*x = DirectoryCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17535,7 +18033,7 @@ func (x *DirectoryCheckResponse) String() string {
 func (*DirectoryCheckResponse) ProtoMessage() {}
 
 func (x *DirectoryCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17548,7 +18046,7 @@ func (x *DirectoryCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryCheckResponse.ProtoReflect.Descriptor instead.
 func (*DirectoryCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{273}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *DirectoryCheckResponse) GetResults() []*DirectoryCheckResult {
@@ -17569,7 +18067,7 @@ type DirectoryCheckResult struct {
 
 func (x *DirectoryCheckResult) Reset() {
 	*x = DirectoryCheckResult{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17581,7 +18079,7 @@ func (x *DirectoryCheckResult) String() string {
 func (*DirectoryCheckResult) ProtoMessage() {}
 
 func (x *DirectoryCheckResult) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17594,7 +18092,7 @@ func (x *DirectoryCheckResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryCheckResult.ProtoReflect.Descriptor instead.
 func (*DirectoryCheckResult) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{274}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *DirectoryCheckResult) GetNode() string {
@@ -17626,7 +18124,7 @@ type SignInPolicyShowRequest struct {
 
 func (x *SignInPolicyShowRequest) Reset() {
 	*x = SignInPolicyShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17638,7 +18136,7 @@ func (x *SignInPolicyShowRequest) String() string {
 func (*SignInPolicyShowRequest) ProtoMessage() {}
 
 func (x *SignInPolicyShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17651,7 +18149,7 @@ func (x *SignInPolicyShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInPolicyShowRequest.ProtoReflect.Descriptor instead.
 func (*SignInPolicyShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{275}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{282}
 }
 
 type SignInPolicySetRequest struct {
@@ -17664,7 +18162,7 @@ type SignInPolicySetRequest struct {
 
 func (x *SignInPolicySetRequest) Reset() {
 	*x = SignInPolicySetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17676,7 +18174,7 @@ func (x *SignInPolicySetRequest) String() string {
 func (*SignInPolicySetRequest) ProtoMessage() {}
 
 func (x *SignInPolicySetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17689,7 +18187,7 @@ func (x *SignInPolicySetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInPolicySetRequest.ProtoReflect.Descriptor instead.
 func (*SignInPolicySetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{276}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *SignInPolicySetRequest) GetSecondFactor() string {
@@ -17717,7 +18215,7 @@ type SignInPolicyInfo struct {
 
 func (x *SignInPolicyInfo) Reset() {
 	*x = SignInPolicyInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17729,7 +18227,7 @@ func (x *SignInPolicyInfo) String() string {
 func (*SignInPolicyInfo) ProtoMessage() {}
 
 func (x *SignInPolicyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17742,7 +18240,7 @@ func (x *SignInPolicyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInPolicyInfo.ProtoReflect.Descriptor instead.
 func (*SignInPolicyInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{277}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *SignInPolicyInfo) GetSecondFactor() string {
@@ -17775,7 +18273,7 @@ type SessionListRequest struct {
 
 func (x *SessionListRequest) Reset() {
 	*x = SessionListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17787,7 +18285,7 @@ func (x *SessionListRequest) String() string {
 func (*SessionListRequest) ProtoMessage() {}
 
 func (x *SessionListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17800,7 +18298,7 @@ func (x *SessionListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionListRequest.ProtoReflect.Descriptor instead.
 func (*SessionListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{278}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *SessionListRequest) GetUser() string {
@@ -17820,7 +18318,7 @@ type SessionListResponse struct {
 
 func (x *SessionListResponse) Reset() {
 	*x = SessionListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17832,7 +18330,7 @@ func (x *SessionListResponse) String() string {
 func (*SessionListResponse) ProtoMessage() {}
 
 func (x *SessionListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17845,7 +18343,7 @@ func (x *SessionListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionListResponse.ProtoReflect.Descriptor instead.
 func (*SessionListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{279}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *SessionListResponse) GetUser() string {
@@ -17878,7 +18376,7 @@ type SessionInfo struct {
 
 func (x *SessionInfo) Reset() {
 	*x = SessionInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17890,7 +18388,7 @@ func (x *SessionInfo) String() string {
 func (*SessionInfo) ProtoMessage() {}
 
 func (x *SessionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17903,7 +18401,7 @@ func (x *SessionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionInfo.ProtoReflect.Descriptor instead.
 func (*SessionInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{280}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *SessionInfo) GetId() string {
@@ -17973,7 +18471,7 @@ type SessionEndRequest struct {
 
 func (x *SessionEndRequest) Reset() {
 	*x = SessionEndRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17985,7 +18483,7 @@ func (x *SessionEndRequest) String() string {
 func (*SessionEndRequest) ProtoMessage() {}
 
 func (x *SessionEndRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17998,7 +18496,7 @@ func (x *SessionEndRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionEndRequest.ProtoReflect.Descriptor instead.
 func (*SessionEndRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{281}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *SessionEndRequest) GetUser() string {
@@ -18032,7 +18530,7 @@ type SignInReportRequest struct {
 
 func (x *SignInReportRequest) Reset() {
 	*x = SignInReportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18044,7 +18542,7 @@ func (x *SignInReportRequest) String() string {
 func (*SignInReportRequest) ProtoMessage() {}
 
 func (x *SignInReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18057,7 +18555,7 @@ func (x *SignInReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInReportRequest.ProtoReflect.Descriptor instead.
 func (*SignInReportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{282}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *SignInReportRequest) GetFailures() []uint64 {
@@ -18082,7 +18580,7 @@ type SignInReportResponse struct {
 
 func (x *SignInReportResponse) Reset() {
 	*x = SignInReportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18094,7 +18592,7 @@ func (x *SignInReportResponse) String() string {
 func (*SignInReportResponse) ProtoMessage() {}
 
 func (x *SignInReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18107,7 +18605,7 @@ func (x *SignInReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInReportResponse.ProtoReflect.Descriptor instead.
 func (*SignInReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{283}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{290}
 }
 
 type ConsoleLoginRequest struct {
@@ -18118,7 +18616,7 @@ type ConsoleLoginRequest struct {
 
 func (x *ConsoleLoginRequest) Reset() {
 	*x = ConsoleLoginRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18130,7 +18628,7 @@ func (x *ConsoleLoginRequest) String() string {
 func (*ConsoleLoginRequest) ProtoMessage() {}
 
 func (x *ConsoleLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18143,7 +18641,7 @@ func (x *ConsoleLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleLoginRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleLoginRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{284}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{291}
 }
 
 type ConsoleLoginResponse struct {
@@ -18159,7 +18657,7 @@ type ConsoleLoginResponse struct {
 
 func (x *ConsoleLoginResponse) Reset() {
 	*x = ConsoleLoginResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18171,7 +18669,7 @@ func (x *ConsoleLoginResponse) String() string {
 func (*ConsoleLoginResponse) ProtoMessage() {}
 
 func (x *ConsoleLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18184,7 +18682,7 @@ func (x *ConsoleLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleLoginResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleLoginResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{285}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *ConsoleLoginResponse) GetUrl() string {
@@ -18231,7 +18729,7 @@ type ConsoleRedeemRequest struct {
 
 func (x *ConsoleRedeemRequest) Reset() {
 	*x = ConsoleRedeemRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18243,7 +18741,7 @@ func (x *ConsoleRedeemRequest) String() string {
 func (*ConsoleRedeemRequest) ProtoMessage() {}
 
 func (x *ConsoleRedeemRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18256,7 +18754,7 @@ func (x *ConsoleRedeemRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleRedeemRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleRedeemRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{286}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *ConsoleRedeemRequest) GetCode() string {
@@ -18276,7 +18774,7 @@ type ConsoleRedeemResponse struct {
 
 func (x *ConsoleRedeemResponse) Reset() {
 	*x = ConsoleRedeemResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18288,7 +18786,7 @@ func (x *ConsoleRedeemResponse) String() string {
 func (*ConsoleRedeemResponse) ProtoMessage() {}
 
 func (x *ConsoleRedeemResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18301,7 +18799,7 @@ func (x *ConsoleRedeemResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleRedeemResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleRedeemResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{287}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *ConsoleRedeemResponse) GetUser() string {
@@ -18328,7 +18826,7 @@ type ConsoleSignOutRequest struct {
 
 func (x *ConsoleSignOutRequest) Reset() {
 	*x = ConsoleSignOutRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18340,7 +18838,7 @@ func (x *ConsoleSignOutRequest) String() string {
 func (*ConsoleSignOutRequest) ProtoMessage() {}
 
 func (x *ConsoleSignOutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18353,7 +18851,7 @@ func (x *ConsoleSignOutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleSignOutRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleSignOutRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{288}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *ConsoleSignOutRequest) GetSession() string {
@@ -18378,7 +18876,7 @@ type ConsoleSignOutResponse struct {
 
 func (x *ConsoleSignOutResponse) Reset() {
 	*x = ConsoleSignOutResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18390,7 +18888,7 @@ func (x *ConsoleSignOutResponse) String() string {
 func (*ConsoleSignOutResponse) ProtoMessage() {}
 
 func (x *ConsoleSignOutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18403,7 +18901,7 @@ func (x *ConsoleSignOutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleSignOutResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleSignOutResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{289}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{296}
 }
 
 type ConfigListRequest struct {
@@ -18415,7 +18913,7 @@ type ConfigListRequest struct {
 
 func (x *ConfigListRequest) Reset() {
 	*x = ConfigListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18427,7 +18925,7 @@ func (x *ConfigListRequest) String() string {
 func (*ConfigListRequest) ProtoMessage() {}
 
 func (x *ConfigListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18440,7 +18938,7 @@ func (x *ConfigListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigListRequest.ProtoReflect.Descriptor instead.
 func (*ConfigListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{290}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *ConfigListRequest) GetRevoked() bool {
@@ -18460,7 +18958,7 @@ type ConfigListResponse struct {
 
 func (x *ConfigListResponse) Reset() {
 	*x = ConfigListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18472,7 +18970,7 @@ func (x *ConfigListResponse) String() string {
 func (*ConfigListResponse) ProtoMessage() {}
 
 func (x *ConfigListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18485,7 +18983,7 @@ func (x *ConfigListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigListResponse.ProtoReflect.Descriptor instead.
 func (*ConfigListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{291}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *ConfigListResponse) GetAdministrators() []*AdministratorInfo {
@@ -18518,7 +19016,7 @@ type AdministratorInfo struct {
 
 func (x *AdministratorInfo) Reset() {
 	*x = AdministratorInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18530,7 +19028,7 @@ func (x *AdministratorInfo) String() string {
 func (*AdministratorInfo) ProtoMessage() {}
 
 func (x *AdministratorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18543,7 +19041,7 @@ func (x *AdministratorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorInfo.ProtoReflect.Descriptor instead.
 func (*AdministratorInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{292}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *AdministratorInfo) GetUser() string {
@@ -18611,7 +19109,7 @@ type ConfigRevokeRequest struct {
 
 func (x *ConfigRevokeRequest) Reset() {
 	*x = ConfigRevokeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18623,7 +19121,7 @@ func (x *ConfigRevokeRequest) String() string {
 func (*ConfigRevokeRequest) ProtoMessage() {}
 
 func (x *ConfigRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18636,7 +19134,7 @@ func (x *ConfigRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRevokeRequest.ProtoReflect.Descriptor instead.
 func (*ConfigRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{293}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{300}
 }
 
 func (x *ConfigRevokeRequest) GetUser() string {
@@ -18655,7 +19153,7 @@ type ConfigRevokeResponse struct {
 
 func (x *ConfigRevokeResponse) Reset() {
 	*x = ConfigRevokeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18667,7 +19165,7 @@ func (x *ConfigRevokeResponse) String() string {
 func (*ConfigRevokeResponse) ProtoMessage() {}
 
 func (x *ConfigRevokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18680,7 +19178,7 @@ func (x *ConfigRevokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRevokeResponse.ProtoReflect.Descriptor instead.
 func (*ConfigRevokeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{294}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *ConfigRevokeResponse) GetCertificates() uint32 {
@@ -18701,7 +19199,7 @@ type CertifyRequest struct {
 
 func (x *CertifyRequest) Reset() {
 	*x = CertifyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18713,7 +19211,7 @@ func (x *CertifyRequest) String() string {
 func (*CertifyRequest) ProtoMessage() {}
 
 func (x *CertifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18726,7 +19224,7 @@ func (x *CertifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifyRequest.ProtoReflect.Descriptor instead.
 func (*CertifyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{295}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *CertifyRequest) GetSigningRequest() []byte {
@@ -18760,7 +19258,7 @@ type CertifyResponse struct {
 
 func (x *CertifyResponse) Reset() {
 	*x = CertifyResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18772,7 +19270,7 @@ func (x *CertifyResponse) String() string {
 func (*CertifyResponse) ProtoMessage() {}
 
 func (x *CertifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18785,7 +19283,7 @@ func (x *CertifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifyResponse.ProtoReflect.Descriptor instead.
 func (*CertifyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{296}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{303}
 }
 
 func (x *CertifyResponse) GetCertificate() []byte {
@@ -18812,7 +19310,7 @@ type SecretRequest struct {
 
 func (x *SecretRequest) Reset() {
 	*x = SecretRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18824,7 +19322,7 @@ func (x *SecretRequest) String() string {
 func (*SecretRequest) ProtoMessage() {}
 
 func (x *SecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18837,7 +19335,7 @@ func (x *SecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRequest.ProtoReflect.Descriptor instead.
 func (*SecretRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{297}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *SecretRequest) GetAuthority() uint64 {
@@ -18863,7 +19361,7 @@ type SecretResponse struct {
 
 func (x *SecretResponse) Reset() {
 	*x = SecretResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18875,7 +19373,7 @@ func (x *SecretResponse) String() string {
 func (*SecretResponse) ProtoMessage() {}
 
 func (x *SecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18888,7 +19386,7 @@ func (x *SecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretResponse.ProtoReflect.Descriptor instead.
 func (*SecretResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{298}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *SecretResponse) GetKey() []byte {
@@ -18906,7 +19404,7 @@ type TrustShowRequest struct {
 
 func (x *TrustShowRequest) Reset() {
 	*x = TrustShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18918,7 +19416,7 @@ func (x *TrustShowRequest) String() string {
 func (*TrustShowRequest) ProtoMessage() {}
 
 func (x *TrustShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18931,7 +19429,7 @@ func (x *TrustShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustShowRequest.ProtoReflect.Descriptor instead.
 func (*TrustShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{299}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{306}
 }
 
 type TrustInfo struct {
@@ -18946,7 +19444,7 @@ type TrustInfo struct {
 
 func (x *TrustInfo) Reset() {
 	*x = TrustInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18958,7 +19456,7 @@ func (x *TrustInfo) String() string {
 func (*TrustInfo) ProtoMessage() {}
 
 func (x *TrustInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18971,7 +19469,7 @@ func (x *TrustInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustInfo.ProtoReflect.Descriptor instead.
 func (*TrustInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{300}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{307}
 }
 
 func (x *TrustInfo) GetAuthorities() []*AuthorityInfo {
@@ -19014,7 +19512,7 @@ type AuthorityInfo struct {
 
 func (x *AuthorityInfo) Reset() {
 	*x = AuthorityInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19026,7 +19524,7 @@ func (x *AuthorityInfo) String() string {
 func (*AuthorityInfo) ProtoMessage() {}
 
 func (x *AuthorityInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19039,7 +19537,7 @@ func (x *AuthorityInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityInfo.ProtoReflect.Descriptor instead.
 func (*AuthorityInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{301}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{308}
 }
 
 func (x *AuthorityInfo) GetId() uint64 {
@@ -19082,7 +19580,7 @@ type TrustNode struct {
 
 func (x *TrustNode) Reset() {
 	*x = TrustNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19094,7 +19592,7 @@ func (x *TrustNode) String() string {
 func (*TrustNode) ProtoMessage() {}
 
 func (x *TrustNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19107,7 +19605,7 @@ func (x *TrustNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustNode.ProtoReflect.Descriptor instead.
 func (*TrustNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{302}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{309}
 }
 
 func (x *TrustNode) GetName() string {
@@ -19147,7 +19645,7 @@ type TrustRotateRequest struct {
 
 func (x *TrustRotateRequest) Reset() {
 	*x = TrustRotateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19159,7 +19657,7 @@ func (x *TrustRotateRequest) String() string {
 func (*TrustRotateRequest) ProtoMessage() {}
 
 func (x *TrustRotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19172,7 +19670,7 @@ func (x *TrustRotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustRotateRequest.ProtoReflect.Descriptor instead.
 func (*TrustRotateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{303}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{310}
 }
 
 func (x *TrustRotateRequest) GetPrepare() bool {
@@ -19195,7 +19693,7 @@ type NetworkSetRequest struct {
 
 func (x *NetworkSetRequest) Reset() {
 	*x = NetworkSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19207,7 +19705,7 @@ func (x *NetworkSetRequest) String() string {
 func (*NetworkSetRequest) ProtoMessage() {}
 
 func (x *NetworkSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19220,7 +19718,7 @@ func (x *NetworkSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSetRequest.ProtoReflect.Descriptor instead.
 func (*NetworkSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{304}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{311}
 }
 
 func (x *NetworkSetRequest) GetNetwork() string {
@@ -19267,7 +19765,7 @@ type NetworkSetResponse struct {
 
 func (x *NetworkSetResponse) Reset() {
 	*x = NetworkSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19279,7 +19777,7 @@ func (x *NetworkSetResponse) String() string {
 func (*NetworkSetResponse) ProtoMessage() {}
 
 func (x *NetworkSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19292,7 +19790,7 @@ func (x *NetworkSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSetResponse.ProtoReflect.Descriptor instead.
 func (*NetworkSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{305}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{312}
 }
 
 func (x *NetworkSetResponse) GetNetwork() *NetworkInfo {
@@ -19317,7 +19815,7 @@ type ClusterInfo struct {
 
 func (x *ClusterInfo) Reset() {
 	*x = ClusterInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19329,7 +19827,7 @@ func (x *ClusterInfo) String() string {
 func (*ClusterInfo) ProtoMessage() {}
 
 func (x *ClusterInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19342,7 +19840,7 @@ func (x *ClusterInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterInfo.ProtoReflect.Descriptor instead.
 func (*ClusterInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{306}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{313}
 }
 
 func (x *ClusterInfo) GetName() string {
@@ -19414,7 +19912,7 @@ type QuorumInfo struct {
 
 func (x *QuorumInfo) Reset() {
 	*x = QuorumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19426,7 +19924,7 @@ func (x *QuorumInfo) String() string {
 func (*QuorumInfo) ProtoMessage() {}
 
 func (x *QuorumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19439,7 +19937,7 @@ func (x *QuorumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumInfo.ProtoReflect.Descriptor instead.
 func (*QuorumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{307}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{314}
 }
 
 func (x *QuorumInfo) GetMode() string {
@@ -19541,7 +20039,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19553,7 +20051,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19566,7 +20064,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{308}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{315}
 }
 
 func (x *Vote) GetName() string {
@@ -19630,7 +20128,7 @@ type Witness struct {
 
 func (x *Witness) Reset() {
 	*x = Witness{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19642,7 +20140,7 @@ func (x *Witness) String() string {
 func (*Witness) ProtoMessage() {}
 
 func (x *Witness) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19655,7 +20153,7 @@ func (x *Witness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Witness.ProtoReflect.Descriptor instead.
 func (*Witness) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{309}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{316}
 }
 
 func (x *Witness) GetDisk() string {
@@ -19727,7 +20225,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19739,7 +20237,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19752,7 +20250,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{310}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{317}
 }
 
 func (x *NodeInfo) GetName() string {
@@ -19999,7 +20497,7 @@ type WatchdogInfo struct {
 
 func (x *WatchdogInfo) Reset() {
 	*x = WatchdogInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20011,7 +20509,7 @@ func (x *WatchdogInfo) String() string {
 func (*WatchdogInfo) ProtoMessage() {}
 
 func (x *WatchdogInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20024,7 +20522,7 @@ func (x *WatchdogInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchdogInfo.ProtoReflect.Descriptor instead.
 func (*WatchdogInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{311}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{318}
 }
 
 func (x *WatchdogInfo) GetDevice() string {
@@ -20071,7 +20569,7 @@ type DiskInfo struct {
 
 func (x *DiskInfo) Reset() {
 	*x = DiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20083,7 +20581,7 @@ func (x *DiskInfo) String() string {
 func (*DiskInfo) ProtoMessage() {}
 
 func (x *DiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20096,7 +20594,7 @@ func (x *DiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskInfo.ProtoReflect.Descriptor instead.
 func (*DiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{312}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{319}
 }
 
 func (x *DiskInfo) GetName() string {
@@ -20179,7 +20677,7 @@ type VolumeInfo struct {
 
 func (x *VolumeInfo) Reset() {
 	*x = VolumeInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20191,7 +20689,7 @@ func (x *VolumeInfo) String() string {
 func (*VolumeInfo) ProtoMessage() {}
 
 func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20204,7 +20702,7 @@ func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeInfo.ProtoReflect.Descriptor instead.
 func (*VolumeInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{313}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{320}
 }
 
 func (x *VolumeInfo) GetName() string {
@@ -20334,7 +20832,7 @@ type VolumeUnmapInfo struct {
 
 func (x *VolumeUnmapInfo) Reset() {
 	*x = VolumeUnmapInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20346,7 +20844,7 @@ func (x *VolumeUnmapInfo) String() string {
 func (*VolumeUnmapInfo) ProtoMessage() {}
 
 func (x *VolumeUnmapInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20359,7 +20857,7 @@ func (x *VolumeUnmapInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeUnmapInfo.ProtoReflect.Descriptor instead.
 func (*VolumeUnmapInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{314}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{321}
 }
 
 func (x *VolumeUnmapInfo) GetRate() int64 {
@@ -20421,7 +20919,7 @@ type VolumeOnNode struct {
 
 func (x *VolumeOnNode) Reset() {
 	*x = VolumeOnNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20433,7 +20931,7 @@ func (x *VolumeOnNode) String() string {
 func (*VolumeOnNode) ProtoMessage() {}
 
 func (x *VolumeOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20446,7 +20944,7 @@ func (x *VolumeOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOnNode.ProtoReflect.Descriptor instead.
 func (*VolumeOnNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{315}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{322}
 }
 
 func (x *VolumeOnNode) GetNode() string {
@@ -20517,7 +21015,7 @@ type PauseCount struct {
 
 func (x *PauseCount) Reset() {
 	*x = PauseCount{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20529,7 +21027,7 @@ func (x *PauseCount) String() string {
 func (*PauseCount) ProtoMessage() {}
 
 func (x *PauseCount) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20542,7 +21040,7 @@ func (x *PauseCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCount.ProtoReflect.Descriptor instead.
 func (*PauseCount) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{316}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{323}
 }
 
 func (x *PauseCount) GetUpToMs() int64 {
@@ -20603,7 +21101,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20615,7 +21113,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20628,7 +21126,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{317}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{324}
 }
 
 func (x *GroupInfo) GetName() string {
@@ -20900,7 +21398,7 @@ type WatchInfo struct {
 
 func (x *WatchInfo) Reset() {
 	*x = WatchInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20912,7 +21410,7 @@ func (x *WatchInfo) String() string {
 func (*WatchInfo) ProtoMessage() {}
 
 func (x *WatchInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20925,7 +21423,7 @@ func (x *WatchInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchInfo.ProtoReflect.Descriptor instead.
 func (*WatchInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{318}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{325}
 }
 
 func (x *WatchInfo) GetItems() []*WatchItem {
@@ -20994,7 +21492,7 @@ type WatchItem struct {
 
 func (x *WatchItem) Reset() {
 	*x = WatchItem{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21006,7 +21504,7 @@ func (x *WatchItem) String() string {
 func (*WatchItem) ProtoMessage() {}
 
 func (x *WatchItem) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21019,7 +21517,7 @@ func (x *WatchItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchItem.ProtoReflect.Descriptor instead.
 func (*WatchItem) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{319}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{326}
 }
 
 func (x *WatchItem) GetWhat() string {
@@ -21062,7 +21560,7 @@ type ResourceInfo struct {
 
 func (x *ResourceInfo) Reset() {
 	*x = ResourceInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21074,7 +21572,7 @@ func (x *ResourceInfo) String() string {
 func (*ResourceInfo) ProtoMessage() {}
 
 func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21087,7 +21585,7 @@ func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceInfo.ProtoReflect.Descriptor instead.
 func (*ResourceInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{320}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{327}
 }
 
 func (x *ResourceInfo) GetName() string {
@@ -21212,7 +21710,7 @@ type GroupCreateRequest struct {
 
 func (x *GroupCreateRequest) Reset() {
 	*x = GroupCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21224,7 +21722,7 @@ func (x *GroupCreateRequest) String() string {
 func (*GroupCreateRequest) ProtoMessage() {}
 
 func (x *GroupCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21237,7 +21735,7 @@ func (x *GroupCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCreateRequest.ProtoReflect.Descriptor instead.
 func (*GroupCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{321}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{328}
 }
 
 func (x *GroupCreateRequest) GetName() string {
@@ -21263,7 +21761,7 @@ type GroupCreateResponse struct {
 
 func (x *GroupCreateResponse) Reset() {
 	*x = GroupCreateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21275,7 +21773,7 @@ func (x *GroupCreateResponse) String() string {
 func (*GroupCreateResponse) ProtoMessage() {}
 
 func (x *GroupCreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21288,7 +21786,7 @@ func (x *GroupCreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCreateResponse.ProtoReflect.Descriptor instead.
 func (*GroupCreateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{322}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{329}
 }
 
 func (x *GroupCreateResponse) GetGroup() *GroupInfo {
@@ -21308,7 +21806,7 @@ type GroupMoveRequest struct {
 
 func (x *GroupMoveRequest) Reset() {
 	*x = GroupMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21320,7 +21818,7 @@ func (x *GroupMoveRequest) String() string {
 func (*GroupMoveRequest) ProtoMessage() {}
 
 func (x *GroupMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21333,7 +21831,7 @@ func (x *GroupMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMoveRequest.ProtoReflect.Descriptor instead.
 func (*GroupMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{323}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{330}
 }
 
 func (x *GroupMoveRequest) GetName() string {
@@ -21359,7 +21857,7 @@ type GroupMoveResponse struct {
 
 func (x *GroupMoveResponse) Reset() {
 	*x = GroupMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21371,7 +21869,7 @@ func (x *GroupMoveResponse) String() string {
 func (*GroupMoveResponse) ProtoMessage() {}
 
 func (x *GroupMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21384,7 +21882,7 @@ func (x *GroupMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMoveResponse.ProtoReflect.Descriptor instead.
 func (*GroupMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{324}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{331}
 }
 
 func (x *GroupMoveResponse) GetGroup() *GroupInfo {
@@ -21419,7 +21917,7 @@ type ResourceSetRequest struct {
 
 func (x *ResourceSetRequest) Reset() {
 	*x = ResourceSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21431,7 +21929,7 @@ func (x *ResourceSetRequest) String() string {
 func (*ResourceSetRequest) ProtoMessage() {}
 
 func (x *ResourceSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21444,7 +21942,7 @@ func (x *ResourceSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSetRequest.ProtoReflect.Descriptor instead.
 func (*ResourceSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{325}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{332}
 }
 
 func (x *ResourceSetRequest) GetGroup() string {
@@ -21562,7 +22060,7 @@ type Needs struct {
 
 func (x *Needs) Reset() {
 	*x = Needs{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21574,7 +22072,7 @@ func (x *Needs) String() string {
 func (*Needs) ProtoMessage() {}
 
 func (x *Needs) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21587,7 +22085,7 @@ func (x *Needs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Needs.ProtoReflect.Descriptor instead.
 func (*Needs) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{326}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{333}
 }
 
 func (x *Needs) GetAll() []string {
@@ -21608,7 +22106,7 @@ type ResourceSetResponse struct {
 
 func (x *ResourceSetResponse) Reset() {
 	*x = ResourceSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21620,7 +22118,7 @@ func (x *ResourceSetResponse) String() string {
 func (*ResourceSetResponse) ProtoMessage() {}
 
 func (x *ResourceSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21633,7 +22131,7 @@ func (x *ResourceSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSetResponse.ProtoReflect.Descriptor instead.
 func (*ResourceSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{327}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{334}
 }
 
 func (x *ResourceSetResponse) GetGroup() *GroupInfo {
@@ -21667,7 +22165,7 @@ type ResourceRemoveRequest struct {
 
 func (x *ResourceRemoveRequest) Reset() {
 	*x = ResourceRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21679,7 +22177,7 @@ func (x *ResourceRemoveRequest) String() string {
 func (*ResourceRemoveRequest) ProtoMessage() {}
 
 func (x *ResourceRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21692,7 +22190,7 @@ func (x *ResourceRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemoveRequest.ProtoReflect.Descriptor instead.
 func (*ResourceRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{328}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{335}
 }
 
 func (x *ResourceRemoveRequest) GetGroup() string {
@@ -21717,7 +22215,7 @@ type ResourceRemoveResponse struct {
 
 func (x *ResourceRemoveResponse) Reset() {
 	*x = ResourceRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21729,7 +22227,7 @@ func (x *ResourceRemoveResponse) String() string {
 func (*ResourceRemoveResponse) ProtoMessage() {}
 
 func (x *ResourceRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21742,7 +22240,7 @@ func (x *ResourceRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemoveResponse.ProtoReflect.Descriptor instead.
 func (*ResourceRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{329}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{336}
 }
 
 // PolicyInfo is a group's placement policy, and how much of its failover limit is used.
@@ -21765,7 +22263,7 @@ type PolicyInfo struct {
 
 func (x *PolicyInfo) Reset() {
 	*x = PolicyInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21777,7 +22275,7 @@ func (x *PolicyInfo) String() string {
 func (*PolicyInfo) ProtoMessage() {}
 
 func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21790,7 +22288,7 @@ func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyInfo.ProtoReflect.Descriptor instead.
 func (*PolicyInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{330}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{337}
 }
 
 func (x *PolicyInfo) GetPriority() string {
@@ -21883,7 +22381,7 @@ type PlacementSetRequest struct {
 
 func (x *PlacementSetRequest) Reset() {
 	*x = PlacementSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21895,7 +22393,7 @@ func (x *PlacementSetRequest) String() string {
 func (*PlacementSetRequest) ProtoMessage() {}
 
 func (x *PlacementSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21908,7 +22406,7 @@ func (x *PlacementSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementSetRequest.ProtoReflect.Descriptor instead.
 func (*PlacementSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{331}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{338}
 }
 
 func (x *PlacementSetRequest) GetMemoryPercent() uint32 {
@@ -21947,7 +22445,7 @@ type PlacementShowRequest struct {
 
 func (x *PlacementShowRequest) Reset() {
 	*x = PlacementShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21959,7 +22457,7 @@ func (x *PlacementShowRequest) String() string {
 func (*PlacementShowRequest) ProtoMessage() {}
 
 func (x *PlacementShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21972,7 +22470,7 @@ func (x *PlacementShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementShowRequest.ProtoReflect.Descriptor instead.
 func (*PlacementShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{332}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{339}
 }
 
 type PlacementInfo struct {
@@ -21989,7 +22487,7 @@ type PlacementInfo struct {
 
 func (x *PlacementInfo) Reset() {
 	*x = PlacementInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22001,7 +22499,7 @@ func (x *PlacementInfo) String() string {
 func (*PlacementInfo) ProtoMessage() {}
 
 func (x *PlacementInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22014,7 +22512,7 @@ func (x *PlacementInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementInfo.ProtoReflect.Descriptor instead.
 func (*PlacementInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{333}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{340}
 }
 
 func (x *PlacementInfo) GetMemoryPercent() uint32 {
@@ -22074,7 +22572,7 @@ type RoomInfo struct {
 
 func (x *RoomInfo) Reset() {
 	*x = RoomInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22086,7 +22584,7 @@ func (x *RoomInfo) String() string {
 func (*RoomInfo) ProtoMessage() {}
 
 func (x *RoomInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22099,7 +22597,7 @@ func (x *RoomInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomInfo.ProtoReflect.Descriptor instead.
 func (*RoomInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{334}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{341}
 }
 
 func (x *RoomInfo) GetNode() string {
@@ -22165,7 +22663,7 @@ type ShortageInfo struct {
 
 func (x *ShortageInfo) Reset() {
 	*x = ShortageInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22177,7 +22675,7 @@ func (x *ShortageInfo) String() string {
 func (*ShortageInfo) ProtoMessage() {}
 
 func (x *ShortageInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22190,7 +22688,7 @@ func (x *ShortageInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShortageInfo.ProtoReflect.Descriptor instead.
 func (*ShortageInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{335}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{342}
 }
 
 func (x *ShortageInfo) GetLost() []string {
@@ -22244,7 +22742,7 @@ type FailoverListRequest struct {
 
 func (x *FailoverListRequest) Reset() {
 	*x = FailoverListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22256,7 +22754,7 @@ func (x *FailoverListRequest) String() string {
 func (*FailoverListRequest) ProtoMessage() {}
 
 func (x *FailoverListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22269,7 +22767,7 @@ func (x *FailoverListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverListRequest.ProtoReflect.Descriptor instead.
 func (*FailoverListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{336}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{343}
 }
 
 func (x *FailoverListRequest) GetId() uint64 {
@@ -22288,7 +22786,7 @@ type FailoverListResponse struct {
 
 func (x *FailoverListResponse) Reset() {
 	*x = FailoverListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22300,7 +22798,7 @@ func (x *FailoverListResponse) String() string {
 func (*FailoverListResponse) ProtoMessage() {}
 
 func (x *FailoverListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22313,7 +22811,7 @@ func (x *FailoverListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverListResponse.ProtoReflect.Descriptor instead.
 func (*FailoverListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{337}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{344}
 }
 
 func (x *FailoverListResponse) GetFailovers() []*FailoverInfo {
@@ -22345,7 +22843,7 @@ type FailoverInfo struct {
 
 func (x *FailoverInfo) Reset() {
 	*x = FailoverInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22357,7 +22855,7 @@ func (x *FailoverInfo) String() string {
 func (*FailoverInfo) ProtoMessage() {}
 
 func (x *FailoverInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22370,7 +22868,7 @@ func (x *FailoverInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverInfo.ProtoReflect.Descriptor instead.
 func (*FailoverInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{338}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{345}
 }
 
 func (x *FailoverInfo) GetId() uint64 {
@@ -22468,7 +22966,7 @@ type FailoverProofInfo struct {
 
 func (x *FailoverProofInfo) Reset() {
 	*x = FailoverProofInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22480,7 +22978,7 @@ func (x *FailoverProofInfo) String() string {
 func (*FailoverProofInfo) ProtoMessage() {}
 
 func (x *FailoverProofInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22493,7 +22991,7 @@ func (x *FailoverProofInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverProofInfo.ProtoReflect.Descriptor instead.
 func (*FailoverProofInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{339}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{346}
 }
 
 func (x *FailoverProofInfo) GetAtMs() int64 {
@@ -22531,7 +23029,7 @@ type FailoverGroupInfo struct {
 
 func (x *FailoverGroupInfo) Reset() {
 	*x = FailoverGroupInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22543,7 +23041,7 @@ func (x *FailoverGroupInfo) String() string {
 func (*FailoverGroupInfo) ProtoMessage() {}
 
 func (x *FailoverGroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22556,7 +23054,7 @@ func (x *FailoverGroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverGroupInfo.ProtoReflect.Descriptor instead.
 func (*FailoverGroupInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{340}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{347}
 }
 
 func (x *FailoverGroupInfo) GetName() string {
@@ -22614,7 +23112,7 @@ type FailoverPartInfo struct {
 
 func (x *FailoverPartInfo) Reset() {
 	*x = FailoverPartInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22626,7 +23124,7 @@ func (x *FailoverPartInfo) String() string {
 func (*FailoverPartInfo) ProtoMessage() {}
 
 func (x *FailoverPartInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22639,7 +23137,7 @@ func (x *FailoverPartInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverPartInfo.ProtoReflect.Descriptor instead.
 func (*FailoverPartInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{341}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{348}
 }
 
 func (x *FailoverPartInfo) GetPart() string {
@@ -22691,7 +23189,7 @@ type RuleInfo struct {
 
 func (x *RuleInfo) Reset() {
 	*x = RuleInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22703,7 +23201,7 @@ func (x *RuleInfo) String() string {
 func (*RuleInfo) ProtoMessage() {}
 
 func (x *RuleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22716,7 +23214,7 @@ func (x *RuleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleInfo.ProtoReflect.Descriptor instead.
 func (*RuleInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{342}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{349}
 }
 
 func (x *RuleInfo) GetName() string {
@@ -22777,7 +23275,7 @@ type Profile struct {
 
 func (x *Profile) Reset() {
 	*x = Profile{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22789,7 +23287,7 @@ func (x *Profile) String() string {
 func (*Profile) ProtoMessage() {}
 
 func (x *Profile) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22802,7 +23300,7 @@ func (x *Profile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Profile.ProtoReflect.Descriptor instead.
 func (*Profile) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{343}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{350}
 }
 
 func (x *Profile) GetName() string {
@@ -22873,7 +23371,7 @@ type QuorumSetRequest struct {
 
 func (x *QuorumSetRequest) Reset() {
 	*x = QuorumSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22885,7 +23383,7 @@ func (x *QuorumSetRequest) String() string {
 func (*QuorumSetRequest) ProtoMessage() {}
 
 func (x *QuorumSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22898,7 +23396,7 @@ func (x *QuorumSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSetRequest.ProtoReflect.Descriptor instead.
 func (*QuorumSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{344}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{351}
 }
 
 func (x *QuorumSetRequest) GetMode() string {
@@ -22938,7 +23436,7 @@ type QuorumForceRequest struct {
 
 func (x *QuorumForceRequest) Reset() {
 	*x = QuorumForceRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22950,7 +23448,7 @@ func (x *QuorumForceRequest) String() string {
 func (*QuorumForceRequest) ProtoMessage() {}
 
 func (x *QuorumForceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22963,7 +23461,7 @@ func (x *QuorumForceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumForceRequest.ProtoReflect.Descriptor instead.
 func (*QuorumForceRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{345}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{352}
 }
 
 func (x *QuorumForceRequest) GetClusterName() string {
@@ -22984,7 +23482,7 @@ type QuorumForceResponse struct {
 
 func (x *QuorumForceResponse) Reset() {
 	*x = QuorumForceResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22996,7 +23494,7 @@ func (x *QuorumForceResponse) String() string {
 func (*QuorumForceResponse) ProtoMessage() {}
 
 func (x *QuorumForceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23009,7 +23507,7 @@ func (x *QuorumForceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumForceResponse.ProtoReflect.Descriptor instead.
 func (*QuorumForceResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{346}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{353}
 }
 
 func (x *QuorumForceResponse) GetClusterName() string {
@@ -23043,7 +23541,7 @@ type QuorumSetResponse struct {
 
 func (x *QuorumSetResponse) Reset() {
 	*x = QuorumSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23055,7 +23553,7 @@ func (x *QuorumSetResponse) String() string {
 func (*QuorumSetResponse) ProtoMessage() {}
 
 func (x *QuorumSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23068,7 +23566,7 @@ func (x *QuorumSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSetResponse.ProtoReflect.Descriptor instead.
 func (*QuorumSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{347}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{354}
 }
 
 func (x *QuorumSetResponse) GetQuorum() *QuorumInfo {
@@ -23094,7 +23592,7 @@ type DiskAddRequest struct {
 
 func (x *DiskAddRequest) Reset() {
 	*x = DiskAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23106,7 +23604,7 @@ func (x *DiskAddRequest) String() string {
 func (*DiskAddRequest) ProtoMessage() {}
 
 func (x *DiskAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23119,7 +23617,7 @@ func (x *DiskAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAddRequest.ProtoReflect.Descriptor instead.
 func (*DiskAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{348}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{355}
 }
 
 func (x *DiskAddRequest) GetDisk() string {
@@ -23139,7 +23637,7 @@ type DiskAddResponse struct {
 
 func (x *DiskAddResponse) Reset() {
 	*x = DiskAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23151,7 +23649,7 @@ func (x *DiskAddResponse) String() string {
 func (*DiskAddResponse) ProtoMessage() {}
 
 func (x *DiskAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23164,7 +23662,7 @@ func (x *DiskAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAddResponse.ProtoReflect.Descriptor instead.
 func (*DiskAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{349}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{356}
 }
 
 func (x *DiskAddResponse) GetAdded() []*DiskInfo {
@@ -23190,7 +23688,7 @@ type CsvEnableRequest struct {
 
 func (x *CsvEnableRequest) Reset() {
 	*x = CsvEnableRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23202,7 +23700,7 @@ func (x *CsvEnableRequest) String() string {
 func (*CsvEnableRequest) ProtoMessage() {}
 
 func (x *CsvEnableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23215,7 +23713,7 @@ func (x *CsvEnableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnableRequest.ProtoReflect.Descriptor instead.
 func (*CsvEnableRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{350}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{357}
 }
 
 func (x *CsvEnableRequest) GetEnabled() bool {
@@ -23233,7 +23731,7 @@ type CsvEnableResponse struct {
 
 func (x *CsvEnableResponse) Reset() {
 	*x = CsvEnableResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23245,7 +23743,7 @@ func (x *CsvEnableResponse) String() string {
 func (*CsvEnableResponse) ProtoMessage() {}
 
 func (x *CsvEnableResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23258,7 +23756,7 @@ func (x *CsvEnableResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnableResponse.ProtoReflect.Descriptor instead.
 func (*CsvEnableResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{351}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{358}
 }
 
 type CsvAddRequest struct {
@@ -23274,7 +23772,7 @@ type CsvAddRequest struct {
 
 func (x *CsvAddRequest) Reset() {
 	*x = CsvAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23286,7 +23784,7 @@ func (x *CsvAddRequest) String() string {
 func (*CsvAddRequest) ProtoMessage() {}
 
 func (x *CsvAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23299,7 +23797,7 @@ func (x *CsvAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvAddRequest.ProtoReflect.Descriptor instead.
 func (*CsvAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{352}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{359}
 }
 
 func (x *CsvAddRequest) GetDisk() string {
@@ -23346,7 +23844,7 @@ type CsvAddResponse struct {
 
 func (x *CsvAddResponse) Reset() {
 	*x = CsvAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23358,7 +23856,7 @@ func (x *CsvAddResponse) String() string {
 func (*CsvAddResponse) ProtoMessage() {}
 
 func (x *CsvAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23371,7 +23869,7 @@ func (x *CsvAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvAddResponse.ProtoReflect.Descriptor instead.
 func (*CsvAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{353}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{360}
 }
 
 func (x *CsvAddResponse) GetVolume() *VolumeInfo {
@@ -23391,7 +23889,7 @@ type CsvCheckRequest struct {
 
 func (x *CsvCheckRequest) Reset() {
 	*x = CsvCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23403,7 +23901,7 @@ func (x *CsvCheckRequest) String() string {
 func (*CsvCheckRequest) ProtoMessage() {}
 
 func (x *CsvCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23416,7 +23914,7 @@ func (x *CsvCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvCheckRequest.ProtoReflect.Descriptor instead.
 func (*CsvCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{354}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{361}
 }
 
 func (x *CsvCheckRequest) GetVolume() string {
@@ -23446,7 +23944,7 @@ type CsvCheckResponse struct {
 
 func (x *CsvCheckResponse) Reset() {
 	*x = CsvCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23458,7 +23956,7 @@ func (x *CsvCheckResponse) String() string {
 func (*CsvCheckResponse) ProtoMessage() {}
 
 func (x *CsvCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23471,7 +23969,7 @@ func (x *CsvCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvCheckResponse.ProtoReflect.Descriptor instead.
 func (*CsvCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{355}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{362}
 }
 
 func (x *CsvCheckResponse) GetNode() string {
@@ -23519,7 +24017,7 @@ type VolumeFinding struct {
 
 func (x *VolumeFinding) Reset() {
 	*x = VolumeFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23531,7 +24029,7 @@ func (x *VolumeFinding) String() string {
 func (*VolumeFinding) ProtoMessage() {}
 
 func (x *VolumeFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23544,7 +24042,7 @@ func (x *VolumeFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeFinding.ProtoReflect.Descriptor instead.
 func (*VolumeFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{356}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{363}
 }
 
 func (x *VolumeFinding) GetWhat() string {
@@ -23573,7 +24071,7 @@ type CsvMaintenanceRequest struct {
 
 func (x *CsvMaintenanceRequest) Reset() {
 	*x = CsvMaintenanceRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23585,7 +24083,7 @@ func (x *CsvMaintenanceRequest) String() string {
 func (*CsvMaintenanceRequest) ProtoMessage() {}
 
 func (x *CsvMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23598,7 +24096,7 @@ func (x *CsvMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*CsvMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{357}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{364}
 }
 
 func (x *CsvMaintenanceRequest) GetVolume() string {
@@ -23638,7 +24136,7 @@ type CsvMaintenanceResponse struct {
 
 func (x *CsvMaintenanceResponse) Reset() {
 	*x = CsvMaintenanceResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23650,7 +24148,7 @@ func (x *CsvMaintenanceResponse) String() string {
 func (*CsvMaintenanceResponse) ProtoMessage() {}
 
 func (x *CsvMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23663,7 +24161,7 @@ func (x *CsvMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*CsvMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{358}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{365}
 }
 
 func (x *CsvMaintenanceResponse) GetVolume() *VolumeInfo {
@@ -23683,7 +24181,7 @@ type CsvSetRequest struct {
 
 func (x *CsvSetRequest) Reset() {
 	*x = CsvSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23695,7 +24193,7 @@ func (x *CsvSetRequest) String() string {
 func (*CsvSetRequest) ProtoMessage() {}
 
 func (x *CsvSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23708,7 +24206,7 @@ func (x *CsvSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvSetRequest.ProtoReflect.Descriptor instead.
 func (*CsvSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{359}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{366}
 }
 
 func (x *CsvSetRequest) GetVolume() string {
@@ -23734,7 +24232,7 @@ type CsvSetResponse struct {
 
 func (x *CsvSetResponse) Reset() {
 	*x = CsvSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23746,7 +24244,7 @@ func (x *CsvSetResponse) String() string {
 func (*CsvSetResponse) ProtoMessage() {}
 
 func (x *CsvSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23759,7 +24257,7 @@ func (x *CsvSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvSetResponse.ProtoReflect.Descriptor instead.
 func (*CsvSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{360}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{367}
 }
 
 func (x *CsvSetResponse) GetVolume() *VolumeInfo {
@@ -23780,7 +24278,7 @@ type CsvUnmapRequest struct {
 
 func (x *CsvUnmapRequest) Reset() {
 	*x = CsvUnmapRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23792,7 +24290,7 @@ func (x *CsvUnmapRequest) String() string {
 func (*CsvUnmapRequest) ProtoMessage() {}
 
 func (x *CsvUnmapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23805,7 +24303,7 @@ func (x *CsvUnmapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvUnmapRequest.ProtoReflect.Descriptor instead.
 func (*CsvUnmapRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{361}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{368}
 }
 
 func (x *CsvUnmapRequest) GetVolume() string {
@@ -23838,7 +24336,7 @@ type CsvUnmapResponse struct {
 
 func (x *CsvUnmapResponse) Reset() {
 	*x = CsvUnmapResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23850,7 +24348,7 @@ func (x *CsvUnmapResponse) String() string {
 func (*CsvUnmapResponse) ProtoMessage() {}
 
 func (x *CsvUnmapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23863,7 +24361,7 @@ func (x *CsvUnmapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvUnmapResponse.ProtoReflect.Descriptor instead.
 func (*CsvUnmapResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{362}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{369}
 }
 
 func (x *CsvUnmapResponse) GetVolume() *VolumeInfo {
@@ -23883,7 +24381,7 @@ type TestUnmapRequest struct {
 
 func (x *TestUnmapRequest) Reset() {
 	*x = TestUnmapRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23895,7 +24393,7 @@ func (x *TestUnmapRequest) String() string {
 func (*TestUnmapRequest) ProtoMessage() {}
 
 func (x *TestUnmapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23908,7 +24406,7 @@ func (x *TestUnmapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestUnmapRequest.ProtoReflect.Descriptor instead.
 func (*TestUnmapRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{363}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{370}
 }
 
 func (x *TestUnmapRequest) GetVolume() string {
@@ -23937,7 +24435,7 @@ type TestUnmapResponse struct {
 
 func (x *TestUnmapResponse) Reset() {
 	*x = TestUnmapResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23949,7 +24447,7 @@ func (x *TestUnmapResponse) String() string {
 func (*TestUnmapResponse) ProtoMessage() {}
 
 func (x *TestUnmapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23962,7 +24460,7 @@ func (x *TestUnmapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestUnmapResponse.ProtoReflect.Descriptor instead.
 func (*TestUnmapResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{364}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{371}
 }
 
 func (x *TestUnmapResponse) GetUnsupported() string {
@@ -24002,7 +24500,7 @@ type CsvRemoveRequest struct {
 
 func (x *CsvRemoveRequest) Reset() {
 	*x = CsvRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24014,7 +24512,7 @@ func (x *CsvRemoveRequest) String() string {
 func (*CsvRemoveRequest) ProtoMessage() {}
 
 func (x *CsvRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24027,7 +24525,7 @@ func (x *CsvRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvRemoveRequest.ProtoReflect.Descriptor instead.
 func (*CsvRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{365}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{372}
 }
 
 func (x *CsvRemoveRequest) GetVolume() string {
@@ -24047,7 +24545,7 @@ type CsvRemoveResponse struct {
 
 func (x *CsvRemoveResponse) Reset() {
 	*x = CsvRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24059,7 +24557,7 @@ func (x *CsvRemoveResponse) String() string {
 func (*CsvRemoveResponse) ProtoMessage() {}
 
 func (x *CsvRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24072,7 +24570,7 @@ func (x *CsvRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvRemoveResponse.ProtoReflect.Descriptor instead.
 func (*CsvRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{366}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{373}
 }
 
 func (x *CsvRemoveResponse) GetDisk() string {
@@ -24101,7 +24599,7 @@ type AnswerDirectoryRequest struct {
 
 func (x *AnswerDirectoryRequest) Reset() {
 	*x = AnswerDirectoryRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24113,7 +24611,7 @@ func (x *AnswerDirectoryRequest) String() string {
 func (*AnswerDirectoryRequest) ProtoMessage() {}
 
 func (x *AnswerDirectoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24126,7 +24624,7 @@ func (x *AnswerDirectoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerDirectoryRequest.ProtoReflect.Descriptor instead.
 func (*AnswerDirectoryRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{367}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{374}
 }
 
 func (x *AnswerDirectoryRequest) GetPath() string {
@@ -24167,7 +24665,7 @@ type AnswerDirectoryResponse struct {
 
 func (x *AnswerDirectoryResponse) Reset() {
 	*x = AnswerDirectoryResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24179,7 +24677,7 @@ func (x *AnswerDirectoryResponse) String() string {
 func (*AnswerDirectoryResponse) ProtoMessage() {}
 
 func (x *AnswerDirectoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24192,7 +24690,7 @@ func (x *AnswerDirectoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerDirectoryResponse.ProtoReflect.Descriptor instead.
 func (*AnswerDirectoryResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{368}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{375}
 }
 
 func (x *AnswerDirectoryResponse) GetKind() string {
@@ -24219,7 +24717,7 @@ type GrowVolumeRequest struct {
 
 func (x *GrowVolumeRequest) Reset() {
 	*x = GrowVolumeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24231,7 +24729,7 @@ func (x *GrowVolumeRequest) String() string {
 func (*GrowVolumeRequest) ProtoMessage() {}
 
 func (x *GrowVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24244,7 +24742,7 @@ func (x *GrowVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrowVolumeRequest.ProtoReflect.Descriptor instead.
 func (*GrowVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{369}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{376}
 }
 
 func (x *GrowVolumeRequest) GetVolume() string {
@@ -24272,7 +24770,7 @@ type GrowVolumeResponse struct {
 
 func (x *GrowVolumeResponse) Reset() {
 	*x = GrowVolumeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24284,7 +24782,7 @@ func (x *GrowVolumeResponse) String() string {
 func (*GrowVolumeResponse) ProtoMessage() {}
 
 func (x *GrowVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24297,7 +24795,7 @@ func (x *GrowVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrowVolumeResponse.ProtoReflect.Descriptor instead.
 func (*GrowVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{370}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{377}
 }
 
 func (x *GrowVolumeResponse) GetLunSize() int64 {
@@ -24330,7 +24828,7 @@ type CsvTrafficRequest struct {
 
 func (x *CsvTrafficRequest) Reset() {
 	*x = CsvTrafficRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24342,7 +24840,7 @@ func (x *CsvTrafficRequest) String() string {
 func (*CsvTrafficRequest) ProtoMessage() {}
 
 func (x *CsvTrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24355,7 +24853,7 @@ func (x *CsvTrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvTrafficRequest.ProtoReflect.Descriptor instead.
 func (*CsvTrafficRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{371}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
 }
 
 func (x *CsvTrafficRequest) GetLocal() bool {
@@ -24374,7 +24872,7 @@ type CsvTrafficResponse struct {
 
 func (x *CsvTrafficResponse) Reset() {
 	*x = CsvTrafficResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24386,7 +24884,7 @@ func (x *CsvTrafficResponse) String() string {
 func (*CsvTrafficResponse) ProtoMessage() {}
 
 func (x *CsvTrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24399,7 +24897,7 @@ func (x *CsvTrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvTrafficResponse.ProtoReflect.Descriptor instead.
 func (*CsvTrafficResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{372}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{379}
 }
 
 func (x *CsvTrafficResponse) GetTraffic() []*VolumeTraffic {
@@ -24421,7 +24919,7 @@ type VolumeTraffic struct {
 
 func (x *VolumeTraffic) Reset() {
 	*x = VolumeTraffic{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24433,7 +24931,7 @@ func (x *VolumeTraffic) String() string {
 func (*VolumeTraffic) ProtoMessage() {}
 
 func (x *VolumeTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24446,7 +24944,7 @@ func (x *VolumeTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTraffic.ProtoReflect.Descriptor instead.
 func (*VolumeTraffic) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{373}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{380}
 }
 
 func (x *VolumeTraffic) GetVolume() string {
@@ -24486,7 +24984,7 @@ type CsvGrowRequest struct {
 
 func (x *CsvGrowRequest) Reset() {
 	*x = CsvGrowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24498,7 +24996,7 @@ func (x *CsvGrowRequest) String() string {
 func (*CsvGrowRequest) ProtoMessage() {}
 
 func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24511,7 +25009,7 @@ func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowRequest.ProtoReflect.Descriptor instead.
 func (*CsvGrowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{374}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{381}
 }
 
 func (x *CsvGrowRequest) GetVolume() string {
@@ -24533,7 +25031,7 @@ type CsvGrowResponse struct {
 
 func (x *CsvGrowResponse) Reset() {
 	*x = CsvGrowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24545,7 +25043,7 @@ func (x *CsvGrowResponse) String() string {
 func (*CsvGrowResponse) ProtoMessage() {}
 
 func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24558,7 +25056,7 @@ func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowResponse.ProtoReflect.Descriptor instead.
 func (*CsvGrowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{375}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{382}
 }
 
 func (x *CsvGrowResponse) GetVolume() *VolumeInfo {
@@ -24599,7 +25097,7 @@ type CsvMoveRequest struct {
 
 func (x *CsvMoveRequest) Reset() {
 	*x = CsvMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24611,7 +25109,7 @@ func (x *CsvMoveRequest) String() string {
 func (*CsvMoveRequest) ProtoMessage() {}
 
 func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24624,7 +25122,7 @@ func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveRequest.ProtoReflect.Descriptor instead.
 func (*CsvMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{376}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{383}
 }
 
 func (x *CsvMoveRequest) GetVolume() string {
@@ -24650,7 +25148,7 @@ type CsvMoveResponse struct {
 
 func (x *CsvMoveResponse) Reset() {
 	*x = CsvMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24662,7 +25160,7 @@ func (x *CsvMoveResponse) String() string {
 func (*CsvMoveResponse) ProtoMessage() {}
 
 func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24675,7 +25173,7 @@ func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveResponse.ProtoReflect.Descriptor instead.
 func (*CsvMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{377}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{384}
 }
 
 func (x *CsvMoveResponse) GetVolume() *VolumeInfo {
@@ -24704,7 +25202,7 @@ type VmCreateRequest struct {
 
 func (x *VmCreateRequest) Reset() {
 	*x = VmCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24716,7 +25214,7 @@ func (x *VmCreateRequest) String() string {
 func (*VmCreateRequest) ProtoMessage() {}
 
 func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24729,7 +25227,7 @@ func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{385}
 }
 
 func (x *VmCreateRequest) GetName() string {
@@ -24824,7 +25322,7 @@ type CloudInit struct {
 
 func (x *CloudInit) Reset() {
 	*x = CloudInit{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24836,7 +25334,7 @@ func (x *CloudInit) String() string {
 func (*CloudInit) ProtoMessage() {}
 
 func (x *CloudInit) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24849,7 +25347,7 @@ func (x *CloudInit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudInit.ProtoReflect.Descriptor instead.
 func (*CloudInit) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{379}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{386}
 }
 
 func (x *CloudInit) GetUserData() []byte {
@@ -24919,7 +25417,7 @@ type VmHardware struct {
 
 func (x *VmHardware) Reset() {
 	*x = VmHardware{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24931,7 +25429,7 @@ func (x *VmHardware) String() string {
 func (*VmHardware) ProtoMessage() {}
 
 func (x *VmHardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24944,7 +25442,7 @@ func (x *VmHardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmHardware.ProtoReflect.Descriptor instead.
 func (*VmHardware) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{380}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{387}
 }
 
 func (x *VmHardware) GetOs() string {
@@ -25063,7 +25561,7 @@ type VmCreateResponse struct {
 
 func (x *VmCreateResponse) Reset() {
 	*x = VmCreateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25075,7 +25573,7 @@ func (x *VmCreateResponse) String() string {
 func (*VmCreateResponse) ProtoMessage() {}
 
 func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25088,7 +25586,7 @@ func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{381}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{388}
 }
 
 func (x *VmCreateResponse) GetFolder() string {
@@ -25140,7 +25638,7 @@ type VmImportRequest struct {
 
 func (x *VmImportRequest) Reset() {
 	*x = VmImportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25152,7 +25650,7 @@ func (x *VmImportRequest) String() string {
 func (*VmImportRequest) ProtoMessage() {}
 
 func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25165,7 +25663,7 @@ func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportRequest.ProtoReflect.Descriptor instead.
 func (*VmImportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{382}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{389}
 }
 
 func (x *VmImportRequest) GetName() string {
@@ -25312,7 +25810,7 @@ type ImportNetwork struct {
 
 func (x *ImportNetwork) Reset() {
 	*x = ImportNetwork{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25324,7 +25822,7 @@ func (x *ImportNetwork) String() string {
 func (*ImportNetwork) ProtoMessage() {}
 
 func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25337,7 +25835,7 @@ func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportNetwork.ProtoReflect.Descriptor instead.
 func (*ImportNetwork) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{383}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{390}
 }
 
 func (x *ImportNetwork) GetFrom() string {
@@ -25384,7 +25882,7 @@ type VmImportResponse struct {
 
 func (x *VmImportResponse) Reset() {
 	*x = VmImportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25396,7 +25894,7 @@ func (x *VmImportResponse) String() string {
 func (*VmImportResponse) ProtoMessage() {}
 
 func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25409,7 +25907,7 @@ func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportResponse.ProtoReflect.Descriptor instead.
 func (*VmImportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{384}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{391}
 }
 
 func (x *VmImportResponse) GetName() string {
@@ -25571,7 +26069,7 @@ type ImportedDisk struct {
 
 func (x *ImportedDisk) Reset() {
 	*x = ImportedDisk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25583,7 +26081,7 @@ func (x *ImportedDisk) String() string {
 func (*ImportedDisk) ProtoMessage() {}
 
 func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25596,7 +26094,7 @@ func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedDisk.ProtoReflect.Descriptor instead.
 func (*ImportedDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{385}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{392}
 }
 
 func (x *ImportedDisk) GetFile() string {
@@ -25639,7 +26137,7 @@ type ImportedCard struct {
 
 func (x *ImportedCard) Reset() {
 	*x = ImportedCard{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25651,7 +26149,7 @@ func (x *ImportedCard) String() string {
 func (*ImportedCard) ProtoMessage() {}
 
 func (x *ImportedCard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25664,7 +26162,7 @@ func (x *ImportedCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedCard.ProtoReflect.Descriptor instead.
 func (*ImportedCard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{386}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{393}
 }
 
 func (x *ImportedCard) GetFrom() string {
@@ -25704,7 +26202,7 @@ type VmCreateProgressRequest struct {
 
 func (x *VmCreateProgressRequest) Reset() {
 	*x = VmCreateProgressRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25716,7 +26214,7 @@ func (x *VmCreateProgressRequest) String() string {
 func (*VmCreateProgressRequest) ProtoMessage() {}
 
 func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25729,7 +26227,7 @@ func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{387}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{394}
 }
 
 func (x *VmCreateProgressRequest) GetName() string {
@@ -25749,7 +26247,7 @@ type VmCreateProgressResponse struct {
 
 func (x *VmCreateProgressResponse) Reset() {
 	*x = VmCreateProgressResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25761,7 +26259,7 @@ func (x *VmCreateProgressResponse) String() string {
 func (*VmCreateProgressResponse) ProtoMessage() {}
 
 func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25774,7 +26272,7 @@ func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{388}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{395}
 }
 
 func (x *VmCreateProgressResponse) GetCopied() int64 {
@@ -25803,7 +26301,7 @@ type VmAddRequest struct {
 
 func (x *VmAddRequest) Reset() {
 	*x = VmAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25815,7 +26313,7 @@ func (x *VmAddRequest) String() string {
 func (*VmAddRequest) ProtoMessage() {}
 
 func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25828,7 +26326,7 @@ func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddRequest.ProtoReflect.Descriptor instead.
 func (*VmAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{389}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{396}
 }
 
 func (x *VmAddRequest) GetName() string {
@@ -25868,7 +26366,7 @@ type VmAddResponse struct {
 
 func (x *VmAddResponse) Reset() {
 	*x = VmAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25880,7 +26378,7 @@ func (x *VmAddResponse) String() string {
 func (*VmAddResponse) ProtoMessage() {}
 
 func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25893,7 +26391,7 @@ func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddResponse.ProtoReflect.Descriptor instead.
 func (*VmAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{390}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{397}
 }
 
 func (x *VmAddResponse) GetGroup() *GroupInfo {
@@ -25913,7 +26411,7 @@ type VmRemoveRequest struct {
 
 func (x *VmRemoveRequest) Reset() {
 	*x = VmRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25925,7 +26423,7 @@ func (x *VmRemoveRequest) String() string {
 func (*VmRemoveRequest) ProtoMessage() {}
 
 func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25938,7 +26436,7 @@ func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveRequest.ProtoReflect.Descriptor instead.
 func (*VmRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{391}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{398}
 }
 
 func (x *VmRemoveRequest) GetName() string {
@@ -25963,7 +26461,7 @@ type VmRemoveResponse struct {
 
 func (x *VmRemoveResponse) Reset() {
 	*x = VmRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25975,7 +26473,7 @@ func (x *VmRemoveResponse) String() string {
 func (*VmRemoveResponse) ProtoMessage() {}
 
 func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25988,7 +26486,7 @@ func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveResponse.ProtoReflect.Descriptor instead.
 func (*VmRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{392}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{399}
 }
 
 type VmDeleteRequest struct {
@@ -26002,7 +26500,7 @@ type VmDeleteRequest struct {
 
 func (x *VmDeleteRequest) Reset() {
 	*x = VmDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26014,7 +26512,7 @@ func (x *VmDeleteRequest) String() string {
 func (*VmDeleteRequest) ProtoMessage() {}
 
 func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26027,7 +26525,7 @@ func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteRequest.ProtoReflect.Descriptor instead.
 func (*VmDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{393}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{400}
 }
 
 func (x *VmDeleteRequest) GetName() string {
@@ -26067,7 +26565,7 @@ type VmDeleteResponse struct {
 
 func (x *VmDeleteResponse) Reset() {
 	*x = VmDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26079,7 +26577,7 @@ func (x *VmDeleteResponse) String() string {
 func (*VmDeleteResponse) ProtoMessage() {}
 
 func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26092,7 +26590,7 @@ func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteResponse.ProtoReflect.Descriptor instead.
 func (*VmDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{394}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{401}
 }
 
 func (x *VmDeleteResponse) GetFolder() string {
@@ -26164,7 +26662,7 @@ type VmCloneRequest struct {
 
 func (x *VmCloneRequest) Reset() {
 	*x = VmCloneRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26176,7 +26674,7 @@ func (x *VmCloneRequest) String() string {
 func (*VmCloneRequest) ProtoMessage() {}
 
 func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26189,7 +26687,7 @@ func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneRequest.ProtoReflect.Descriptor instead.
 func (*VmCloneRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{395}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{402}
 }
 
 func (x *VmCloneRequest) GetName() string {
@@ -26237,7 +26735,7 @@ type VmCloneResponse struct {
 
 func (x *VmCloneResponse) Reset() {
 	*x = VmCloneResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26249,7 +26747,7 @@ func (x *VmCloneResponse) String() string {
 func (*VmCloneResponse) ProtoMessage() {}
 
 func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26262,7 +26760,7 @@ func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneResponse.ProtoReflect.Descriptor instead.
 func (*VmCloneResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{396}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{403}
 }
 
 func (x *VmCloneResponse) GetFolder() string {
@@ -26289,7 +26787,7 @@ type VmTemplateRequest struct {
 
 func (x *VmTemplateRequest) Reset() {
 	*x = VmTemplateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26301,7 +26799,7 @@ func (x *VmTemplateRequest) String() string {
 func (*VmTemplateRequest) ProtoMessage() {}
 
 func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26314,7 +26812,7 @@ func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateRequest.ProtoReflect.Descriptor instead.
 func (*VmTemplateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{397}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{404}
 }
 
 func (x *VmTemplateRequest) GetName() string {
@@ -26340,7 +26838,7 @@ type VmTemplateResponse struct {
 
 func (x *VmTemplateResponse) Reset() {
 	*x = VmTemplateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26352,7 +26850,7 @@ func (x *VmTemplateResponse) String() string {
 func (*VmTemplateResponse) ProtoMessage() {}
 
 func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26365,7 +26863,7 @@ func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateResponse.ProtoReflect.Descriptor instead.
 func (*VmTemplateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{398}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{405}
 }
 
 func (x *VmTemplateResponse) GetFolder() string {
@@ -26385,7 +26883,7 @@ type VmRenameRequest struct {
 
 func (x *VmRenameRequest) Reset() {
 	*x = VmRenameRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26397,7 +26895,7 @@ func (x *VmRenameRequest) String() string {
 func (*VmRenameRequest) ProtoMessage() {}
 
 func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26410,7 +26908,7 @@ func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameRequest.ProtoReflect.Descriptor instead.
 func (*VmRenameRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{399}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{406}
 }
 
 func (x *VmRenameRequest) GetName() string {
@@ -26436,7 +26934,7 @@ type VmRenameResponse struct {
 
 func (x *VmRenameResponse) Reset() {
 	*x = VmRenameResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26448,7 +26946,7 @@ func (x *VmRenameResponse) String() string {
 func (*VmRenameResponse) ProtoMessage() {}
 
 func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26461,7 +26959,7 @@ func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameResponse.ProtoReflect.Descriptor instead.
 func (*VmRenameResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{400}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{407}
 }
 
 func (x *VmRenameResponse) GetFolder() string {
@@ -26483,7 +26981,7 @@ type StartPlace struct {
 
 func (x *StartPlace) Reset() {
 	*x = StartPlace{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26495,7 +26993,7 @@ func (x *StartPlace) String() string {
 func (*StartPlace) ProtoMessage() {}
 
 func (x *StartPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26508,7 +27006,7 @@ func (x *StartPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartPlace.ProtoReflect.Descriptor instead.
 func (*StartPlace) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{401}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{408}
 }
 
 func (x *StartPlace) GetNode() string {
@@ -26544,7 +27042,7 @@ type VmStartRequest struct {
 
 func (x *VmStartRequest) Reset() {
 	*x = VmStartRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26556,7 +27054,7 @@ func (x *VmStartRequest) String() string {
 func (*VmStartRequest) ProtoMessage() {}
 
 func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26569,7 +27067,7 @@ func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartRequest.ProtoReflect.Descriptor instead.
 func (*VmStartRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{402}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{409}
 }
 
 func (x *VmStartRequest) GetName() string {
@@ -26614,7 +27112,7 @@ type VmStartResponse struct {
 
 func (x *VmStartResponse) Reset() {
 	*x = VmStartResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26626,7 +27124,7 @@ func (x *VmStartResponse) String() string {
 func (*VmStartResponse) ProtoMessage() {}
 
 func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26639,7 +27137,7 @@ func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartResponse.ProtoReflect.Descriptor instead.
 func (*VmStartResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{403}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{410}
 }
 
 func (x *VmStartResponse) GetGroup() *GroupInfo {
@@ -26695,7 +27193,7 @@ type VmControlRequest struct {
 
 func (x *VmControlRequest) Reset() {
 	*x = VmControlRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26707,7 +27205,7 @@ func (x *VmControlRequest) String() string {
 func (*VmControlRequest) ProtoMessage() {}
 
 func (x *VmControlRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26720,7 +27218,7 @@ func (x *VmControlRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmControlRequest.ProtoReflect.Descriptor instead.
 func (*VmControlRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{404}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{411}
 }
 
 func (x *VmControlRequest) GetName() string {
@@ -26754,7 +27252,7 @@ type VmControlResponse struct {
 
 func (x *VmControlResponse) Reset() {
 	*x = VmControlResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26766,7 +27264,7 @@ func (x *VmControlResponse) String() string {
 func (*VmControlResponse) ProtoMessage() {}
 
 func (x *VmControlResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26779,7 +27277,7 @@ func (x *VmControlResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmControlResponse.ProtoReflect.Descriptor instead.
 func (*VmControlResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{405}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{412}
 }
 
 func (x *VmControlResponse) GetGroup() *GroupInfo {
@@ -26808,7 +27306,7 @@ type GuestDetails struct {
 
 func (x *GuestDetails) Reset() {
 	*x = GuestDetails{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26820,7 +27318,7 @@ func (x *GuestDetails) String() string {
 func (*GuestDetails) ProtoMessage() {}
 
 func (x *GuestDetails) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26833,7 +27331,7 @@ func (x *GuestDetails) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuestDetails.ProtoReflect.Descriptor instead.
 func (*GuestDetails) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{406}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{413}
 }
 
 func (x *GuestDetails) GetHostName() string {
@@ -26872,7 +27370,7 @@ type VmStopRequest struct {
 
 func (x *VmStopRequest) Reset() {
 	*x = VmStopRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26884,7 +27382,7 @@ func (x *VmStopRequest) String() string {
 func (*VmStopRequest) ProtoMessage() {}
 
 func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26897,7 +27395,7 @@ func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopRequest.ProtoReflect.Descriptor instead.
 func (*VmStopRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{407}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{414}
 }
 
 func (x *VmStopRequest) GetName() string {
@@ -26959,7 +27457,7 @@ type VmStopResponse struct {
 
 func (x *VmStopResponse) Reset() {
 	*x = VmStopResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26971,7 +27469,7 @@ func (x *VmStopResponse) String() string {
 func (*VmStopResponse) ProtoMessage() {}
 
 func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26984,7 +27482,7 @@ func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopResponse.ProtoReflect.Descriptor instead.
 func (*VmStopResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{408}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{415}
 }
 
 func (x *VmStopResponse) GetGroup() *GroupInfo {
@@ -27011,7 +27509,7 @@ type VmSaveRequest struct {
 
 func (x *VmSaveRequest) Reset() {
 	*x = VmSaveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27023,7 +27521,7 @@ func (x *VmSaveRequest) String() string {
 func (*VmSaveRequest) ProtoMessage() {}
 
 func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27036,7 +27534,7 @@ func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveRequest.ProtoReflect.Descriptor instead.
 func (*VmSaveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{409}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{416}
 }
 
 func (x *VmSaveRequest) GetName() string {
@@ -27062,7 +27560,7 @@ type VmSaveResponse struct {
 
 func (x *VmSaveResponse) Reset() {
 	*x = VmSaveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27074,7 +27572,7 @@ func (x *VmSaveResponse) String() string {
 func (*VmSaveResponse) ProtoMessage() {}
 
 func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27087,7 +27585,7 @@ func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveResponse.ProtoReflect.Descriptor instead.
 func (*VmSaveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{410}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{417}
 }
 
 func (x *VmSaveResponse) GetGroup() *GroupInfo {
@@ -27116,7 +27614,7 @@ type PeerInfo struct {
 
 func (x *PeerInfo) Reset() {
 	*x = PeerInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27128,7 +27626,7 @@ func (x *PeerInfo) String() string {
 func (*PeerInfo) ProtoMessage() {}
 
 func (x *PeerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27141,7 +27639,7 @@ func (x *PeerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerInfo.ProtoReflect.Descriptor instead.
 func (*PeerInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{411}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{418}
 }
 
 func (x *PeerInfo) GetName() string {
@@ -27224,7 +27722,7 @@ type PeerEnrollRequest struct {
 
 func (x *PeerEnrollRequest) Reset() {
 	*x = PeerEnrollRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27236,7 +27734,7 @@ func (x *PeerEnrollRequest) String() string {
 func (*PeerEnrollRequest) ProtoMessage() {}
 
 func (x *PeerEnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27249,7 +27747,7 @@ func (x *PeerEnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEnrollRequest.ProtoReflect.Descriptor instead.
 func (*PeerEnrollRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{412}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{419}
 }
 
 func (x *PeerEnrollRequest) GetAddresses() []string {
@@ -27276,7 +27774,7 @@ type PeerEnrollResponse struct {
 
 func (x *PeerEnrollResponse) Reset() {
 	*x = PeerEnrollResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27288,7 +27786,7 @@ func (x *PeerEnrollResponse) String() string {
 func (*PeerEnrollResponse) ProtoMessage() {}
 
 func (x *PeerEnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27301,7 +27799,7 @@ func (x *PeerEnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEnrollResponse.ProtoReflect.Descriptor instead.
 func (*PeerEnrollResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{413}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{420}
 }
 
 func (x *PeerEnrollResponse) GetLine() string {
@@ -27329,7 +27827,7 @@ type PeerAddRequest struct {
 
 func (x *PeerAddRequest) Reset() {
 	*x = PeerAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27341,7 +27839,7 @@ func (x *PeerAddRequest) String() string {
 func (*PeerAddRequest) ProtoMessage() {}
 
 func (x *PeerAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27354,7 +27852,7 @@ func (x *PeerAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAddRequest.ProtoReflect.Descriptor instead.
 func (*PeerAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{414}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{421}
 }
 
 func (x *PeerAddRequest) GetLine() string {
@@ -27389,7 +27887,7 @@ type PeerSetRequest struct {
 
 func (x *PeerSetRequest) Reset() {
 	*x = PeerSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27401,7 +27899,7 @@ func (x *PeerSetRequest) String() string {
 func (*PeerSetRequest) ProtoMessage() {}
 
 func (x *PeerSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27414,7 +27912,7 @@ func (x *PeerSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSetRequest.ProtoReflect.Descriptor instead.
 func (*PeerSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{415}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{422}
 }
 
 func (x *PeerSetRequest) GetName() string {
@@ -27447,7 +27945,7 @@ type PeerRequest struct {
 
 func (x *PeerRequest) Reset() {
 	*x = PeerRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27459,7 +27957,7 @@ func (x *PeerRequest) String() string {
 func (*PeerRequest) ProtoMessage() {}
 
 func (x *PeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27472,7 +27970,7 @@ func (x *PeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRequest.ProtoReflect.Descriptor instead.
 func (*PeerRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{416}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{423}
 }
 
 func (x *PeerRequest) GetName() string {
@@ -27488,7 +27986,7 @@ type ReplicaInfo struct {
 	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
 	Peer          string                 `protobuf:"bytes,2,opt,name=peer,proto3" json:"peer,omitempty"`
 	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`     // this cluster's role: primary or standby
-	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`   // first-copy, current, late, leaving, ended, conflict
+	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`   // first-copy, current, late, leaving, ended, conflict, unusable, unconfirmed
 	Detail        string                 `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"` // why restore points do not arrive
 	CodedDetail   *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_detail,json=codedDetail,proto3" json:"coded_detail,omitempty"`
 	LagMs         int64                  `protobuf:"varint,6,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"` // the age of the newest restore point
@@ -27503,7 +28001,7 @@ type ReplicaInfo struct {
 
 func (x *ReplicaInfo) Reset() {
 	*x = ReplicaInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27515,7 +28013,7 @@ func (x *ReplicaInfo) String() string {
 func (*ReplicaInfo) ProtoMessage() {}
 
 func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27528,7 +28026,7 @@ func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{417}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{424}
 }
 
 func (x *ReplicaInfo) GetMachine() string {
@@ -27623,7 +28121,7 @@ type ReplicaListRequest struct {
 
 func (x *ReplicaListRequest) Reset() {
 	*x = ReplicaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27635,7 +28133,7 @@ func (x *ReplicaListRequest) String() string {
 func (*ReplicaListRequest) ProtoMessage() {}
 
 func (x *ReplicaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27648,7 +28146,7 @@ func (x *ReplicaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaListRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{418}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{425}
 }
 
 type ReplicaListResponse struct {
@@ -27661,7 +28159,7 @@ type ReplicaListResponse struct {
 
 func (x *ReplicaListResponse) Reset() {
 	*x = ReplicaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27673,7 +28171,7 @@ func (x *ReplicaListResponse) String() string {
 func (*ReplicaListResponse) ProtoMessage() {}
 
 func (x *ReplicaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27686,7 +28184,7 @@ func (x *ReplicaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaListResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{419}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{426}
 }
 
 func (x *ReplicaListResponse) GetReplicas() []*ReplicaInfo {
@@ -27713,7 +28211,7 @@ type ReplicaRequest struct {
 
 func (x *ReplicaRequest) Reset() {
 	*x = ReplicaRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27725,7 +28223,7 @@ func (x *ReplicaRequest) String() string {
 func (*ReplicaRequest) ProtoMessage() {}
 
 func (x *ReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27738,7 +28236,7 @@ func (x *ReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{420}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{427}
 }
 
 func (x *ReplicaRequest) GetMachine() string {
@@ -27767,7 +28265,7 @@ type ReplicaPointInfo struct {
 
 func (x *ReplicaPointInfo) Reset() {
 	*x = ReplicaPointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27779,7 +28277,7 @@ func (x *ReplicaPointInfo) String() string {
 func (*ReplicaPointInfo) ProtoMessage() {}
 
 func (x *ReplicaPointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27792,7 +28290,7 @@ func (x *ReplicaPointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaPointInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaPointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{421}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{428}
 }
 
 func (x *ReplicaPointInfo) GetId() string {
@@ -27832,7 +28330,7 @@ type ReplicaPointsResponse struct {
 
 func (x *ReplicaPointsResponse) Reset() {
 	*x = ReplicaPointsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27844,7 +28342,7 @@ func (x *ReplicaPointsResponse) String() string {
 func (*ReplicaPointsResponse) ProtoMessage() {}
 
 func (x *ReplicaPointsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27857,7 +28355,7 @@ func (x *ReplicaPointsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaPointsResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaPointsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{422}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{429}
 }
 
 func (x *ReplicaPointsResponse) GetPoints() []*ReplicaPointInfo {
@@ -27879,7 +28377,7 @@ type ReplicaEnableRequest struct {
 
 func (x *ReplicaEnableRequest) Reset() {
 	*x = ReplicaEnableRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27891,7 +28389,7 @@ func (x *ReplicaEnableRequest) String() string {
 func (*ReplicaEnableRequest) ProtoMessage() {}
 
 func (x *ReplicaEnableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27904,7 +28402,7 @@ func (x *ReplicaEnableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaEnableRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaEnableRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{423}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{430}
 }
 
 func (x *ReplicaEnableRequest) GetMachine() string {
@@ -27948,7 +28446,7 @@ type ReplicaFailoverRequest struct {
 
 func (x *ReplicaFailoverRequest) Reset() {
 	*x = ReplicaFailoverRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27960,7 +28458,7 @@ func (x *ReplicaFailoverRequest) String() string {
 func (*ReplicaFailoverRequest) ProtoMessage() {}
 
 func (x *ReplicaFailoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27973,7 +28471,7 @@ func (x *ReplicaFailoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaFailoverRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaFailoverRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{424}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{431}
 }
 
 func (x *ReplicaFailoverRequest) GetMachine() string {
@@ -28024,7 +28522,7 @@ type ReplicaTestRequest struct {
 
 func (x *ReplicaTestRequest) Reset() {
 	*x = ReplicaTestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28036,7 +28534,7 @@ func (x *ReplicaTestRequest) String() string {
 func (*ReplicaTestRequest) ProtoMessage() {}
 
 func (x *ReplicaTestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28049,7 +28547,7 @@ func (x *ReplicaTestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaTestRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaTestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{425}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{432}
 }
 
 func (x *ReplicaTestRequest) GetMachine() string {
@@ -28104,7 +28602,7 @@ type ReplicaUpdate struct {
 
 func (x *ReplicaUpdate) Reset() {
 	*x = ReplicaUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28116,7 +28614,7 @@ func (x *ReplicaUpdate) String() string {
 func (*ReplicaUpdate) ProtoMessage() {}
 
 func (x *ReplicaUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28129,7 +28627,7 @@ func (x *ReplicaUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaUpdate.ProtoReflect.Descriptor instead.
 func (*ReplicaUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{426}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{433}
 }
 
 func (x *ReplicaUpdate) GetStep() string {
@@ -28207,7 +28705,7 @@ type CheckpointInfo struct {
 
 func (x *CheckpointInfo) Reset() {
 	*x = CheckpointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28219,7 +28717,7 @@ func (x *CheckpointInfo) String() string {
 func (*CheckpointInfo) ProtoMessage() {}
 
 func (x *CheckpointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28232,7 +28730,7 @@ func (x *CheckpointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointInfo.ProtoReflect.Descriptor instead.
 func (*CheckpointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{427}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{434}
 }
 
 func (x *CheckpointInfo) GetId() uint64 {
@@ -28314,7 +28812,7 @@ type CheckpointListRequest struct {
 
 func (x *CheckpointListRequest) Reset() {
 	*x = CheckpointListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28326,7 +28824,7 @@ func (x *CheckpointListRequest) String() string {
 func (*CheckpointListRequest) ProtoMessage() {}
 
 func (x *CheckpointListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28339,7 +28837,7 @@ func (x *CheckpointListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointListRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{428}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{435}
 }
 
 func (x *CheckpointListRequest) GetName() string {
@@ -28364,7 +28862,7 @@ type CheckpointListResponse struct {
 
 func (x *CheckpointListResponse) Reset() {
 	*x = CheckpointListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28376,7 +28874,7 @@ func (x *CheckpointListResponse) String() string {
 func (*CheckpointListResponse) ProtoMessage() {}
 
 func (x *CheckpointListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28389,7 +28887,7 @@ func (x *CheckpointListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointListResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{429}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{436}
 }
 
 func (x *CheckpointListResponse) GetName() string {
@@ -28453,7 +28951,7 @@ type CheckpointCreateRequest struct {
 
 func (x *CheckpointCreateRequest) Reset() {
 	*x = CheckpointCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28465,7 +28963,7 @@ func (x *CheckpointCreateRequest) String() string {
 func (*CheckpointCreateRequest) ProtoMessage() {}
 
 func (x *CheckpointCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28478,7 +28976,7 @@ func (x *CheckpointCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointCreateRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{430}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{437}
 }
 
 func (x *CheckpointCreateRequest) GetName() string {
@@ -28521,7 +29019,7 @@ type CheckpointRevertRequest struct {
 
 func (x *CheckpointRevertRequest) Reset() {
 	*x = CheckpointRevertRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28533,7 +29031,7 @@ func (x *CheckpointRevertRequest) String() string {
 func (*CheckpointRevertRequest) ProtoMessage() {}
 
 func (x *CheckpointRevertRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28546,7 +29044,7 @@ func (x *CheckpointRevertRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{431}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{438}
 }
 
 func (x *CheckpointRevertRequest) GetName() string {
@@ -28588,7 +29086,7 @@ type CheckpointRevertResponse struct {
 
 func (x *CheckpointRevertResponse) Reset() {
 	*x = CheckpointRevertResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28600,7 +29098,7 @@ func (x *CheckpointRevertResponse) String() string {
 func (*CheckpointRevertResponse) ProtoMessage() {}
 
 func (x *CheckpointRevertResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28613,7 +29111,7 @@ func (x *CheckpointRevertResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{432}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{439}
 }
 
 func (x *CheckpointRevertResponse) GetCheckpoint() string {
@@ -28648,7 +29146,7 @@ type CheckpointDeleteRequest struct {
 
 func (x *CheckpointDeleteRequest) Reset() {
 	*x = CheckpointDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28660,7 +29158,7 @@ func (x *CheckpointDeleteRequest) String() string {
 func (*CheckpointDeleteRequest) ProtoMessage() {}
 
 func (x *CheckpointDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28673,7 +29171,7 @@ func (x *CheckpointDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDeleteRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{433}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{440}
 }
 
 func (x *CheckpointDeleteRequest) GetName() string {
@@ -28707,7 +29205,7 @@ type CheckpointDeleteResponse struct {
 
 func (x *CheckpointDeleteResponse) Reset() {
 	*x = CheckpointDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28719,7 +29217,7 @@ func (x *CheckpointDeleteResponse) String() string {
 func (*CheckpointDeleteResponse) ProtoMessage() {}
 
 func (x *CheckpointDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28732,7 +29230,7 @@ func (x *CheckpointDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDeleteResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{434}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{441}
 }
 
 func (x *CheckpointDeleteResponse) GetDeleted() []string {
@@ -28758,7 +29256,7 @@ type VmDiscardStateRequest struct {
 
 func (x *VmDiscardStateRequest) Reset() {
 	*x = VmDiscardStateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28770,7 +29268,7 @@ func (x *VmDiscardStateRequest) String() string {
 func (*VmDiscardStateRequest) ProtoMessage() {}
 
 func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28783,7 +29281,7 @@ func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateRequest.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{435}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{442}
 }
 
 func (x *VmDiscardStateRequest) GetName() string {
@@ -28802,7 +29300,7 @@ type VmDiscardStateResponse struct {
 
 func (x *VmDiscardStateResponse) Reset() {
 	*x = VmDiscardStateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28814,7 +29312,7 @@ func (x *VmDiscardStateResponse) String() string {
 func (*VmDiscardStateResponse) ProtoMessage() {}
 
 func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28827,7 +29325,7 @@ func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateResponse.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{436}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{443}
 }
 
 func (x *VmDiscardStateResponse) GetGroup() *GroupInfo {
@@ -28847,7 +29345,7 @@ type VmMoveRequest struct {
 
 func (x *VmMoveRequest) Reset() {
 	*x = VmMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28859,7 +29357,7 @@ func (x *VmMoveRequest) String() string {
 func (*VmMoveRequest) ProtoMessage() {}
 
 func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28872,7 +29370,7 @@ func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveRequest.ProtoReflect.Descriptor instead.
 func (*VmMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{437}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{444}
 }
 
 func (x *VmMoveRequest) GetName() string {
@@ -28898,7 +29396,7 @@ type VmMoveResponse struct {
 
 func (x *VmMoveResponse) Reset() {
 	*x = VmMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28910,7 +29408,7 @@ func (x *VmMoveResponse) String() string {
 func (*VmMoveResponse) ProtoMessage() {}
 
 func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28923,7 +29421,7 @@ func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveResponse.ProtoReflect.Descriptor instead.
 func (*VmMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{438}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{445}
 }
 
 func (x *VmMoveResponse) GetGroup() *GroupInfo {
@@ -28945,7 +29443,7 @@ type VmMediumRequest struct {
 
 func (x *VmMediumRequest) Reset() {
 	*x = VmMediumRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28957,7 +29455,7 @@ func (x *VmMediumRequest) String() string {
 func (*VmMediumRequest) ProtoMessage() {}
 
 func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28970,7 +29468,7 @@ func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumRequest.ProtoReflect.Descriptor instead.
 func (*VmMediumRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{439}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{446}
 }
 
 func (x *VmMediumRequest) GetName() string {
@@ -29011,7 +29509,7 @@ type VmMediumResponse struct {
 
 func (x *VmMediumResponse) Reset() {
 	*x = VmMediumResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29023,7 +29521,7 @@ func (x *VmMediumResponse) String() string {
 func (*VmMediumResponse) ProtoMessage() {}
 
 func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29036,7 +29534,7 @@ func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumResponse.ProtoReflect.Descriptor instead.
 func (*VmMediumResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{440}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{447}
 }
 
 func (x *VmMediumResponse) GetRunning() bool {
@@ -29073,7 +29571,7 @@ type VmChangeRequest struct {
 
 func (x *VmChangeRequest) Reset() {
 	*x = VmChangeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29085,7 +29583,7 @@ func (x *VmChangeRequest) String() string {
 func (*VmChangeRequest) ProtoMessage() {}
 
 func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29098,7 +29596,7 @@ func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeRequest.ProtoReflect.Descriptor instead.
 func (*VmChangeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{441}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{448}
 }
 
 func (x *VmChangeRequest) GetName() string {
@@ -29260,7 +29758,7 @@ type VmSet struct {
 
 func (x *VmSet) Reset() {
 	*x = VmSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29272,7 +29770,7 @@ func (x *VmSet) String() string {
 func (*VmSet) ProtoMessage() {}
 
 func (x *VmSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29285,7 +29783,7 @@ func (x *VmSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSet.ProtoReflect.Descriptor instead.
 func (*VmSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{442}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{449}
 }
 
 func (x *VmSet) GetMemoryMib() int64 {
@@ -29390,7 +29888,7 @@ type VmSetHardware struct {
 
 func (x *VmSetHardware) Reset() {
 	*x = VmSetHardware{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29402,7 +29900,7 @@ func (x *VmSetHardware) String() string {
 func (*VmSetHardware) ProtoMessage() {}
 
 func (x *VmSetHardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29415,7 +29913,7 @@ func (x *VmSetHardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSetHardware.ProtoReflect.Descriptor instead.
 func (*VmSetHardware) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{443}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{450}
 }
 
 func (x *VmSetHardware) GetFirmware() string {
@@ -29494,7 +29992,7 @@ type SecureBootCertificates struct {
 
 func (x *SecureBootCertificates) Reset() {
 	*x = SecureBootCertificates{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29506,7 +30004,7 @@ func (x *SecureBootCertificates) String() string {
 func (*SecureBootCertificates) ProtoMessage() {}
 
 func (x *SecureBootCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29519,7 +30017,7 @@ func (x *SecureBootCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecureBootCertificates.ProtoReflect.Descriptor instead.
 func (*SecureBootCertificates) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{444}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{451}
 }
 
 func (x *SecureBootCertificates) GetDb() []string {
@@ -29559,7 +30057,7 @@ type VmTags struct {
 
 func (x *VmTags) Reset() {
 	*x = VmTags{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29571,7 +30069,7 @@ func (x *VmTags) String() string {
 func (*VmTags) ProtoMessage() {}
 
 func (x *VmTags) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29584,7 +30082,7 @@ func (x *VmTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTags.ProtoReflect.Descriptor instead.
 func (*VmTags) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{445}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{452}
 }
 
 func (x *VmTags) GetAll() []string {
@@ -29610,7 +30108,7 @@ type VmDiskAdd struct {
 
 func (x *VmDiskAdd) Reset() {
 	*x = VmDiskAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29622,7 +30120,7 @@ func (x *VmDiskAdd) String() string {
 func (*VmDiskAdd) ProtoMessage() {}
 
 func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29635,7 +30133,7 @@ func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskAdd.ProtoReflect.Descriptor instead.
 func (*VmDiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{446}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{453}
 }
 
 func (x *VmDiskAdd) GetPath() string {
@@ -29707,7 +30205,7 @@ type VmDiskSet struct {
 
 func (x *VmDiskSet) Reset() {
 	*x = VmDiskSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29719,7 +30217,7 @@ func (x *VmDiskSet) String() string {
 func (*VmDiskSet) ProtoMessage() {}
 
 func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29732,7 +30230,7 @@ func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskSet.ProtoReflect.Descriptor instead.
 func (*VmDiskSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{447}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{454}
 }
 
 func (x *VmDiskSet) GetDisk() string {
@@ -29780,7 +30278,7 @@ type VmDiskGrow struct {
 
 func (x *VmDiskGrow) Reset() {
 	*x = VmDiskGrow{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29792,7 +30290,7 @@ func (x *VmDiskGrow) String() string {
 func (*VmDiskGrow) ProtoMessage() {}
 
 func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29805,7 +30303,7 @@ func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskGrow.ProtoReflect.Descriptor instead.
 func (*VmDiskGrow) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{448}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{455}
 }
 
 func (x *VmDiskGrow) GetDisk() string {
@@ -29832,7 +30330,7 @@ type VmDiskRemove struct {
 
 func (x *VmDiskRemove) Reset() {
 	*x = VmDiskRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29844,7 +30342,7 @@ func (x *VmDiskRemove) String() string {
 func (*VmDiskRemove) ProtoMessage() {}
 
 func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29857,7 +30355,7 @@ func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskRemove.ProtoReflect.Descriptor instead.
 func (*VmDiskRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{449}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{456}
 }
 
 func (x *VmDiskRemove) GetDisk() string {
@@ -29886,7 +30384,7 @@ type VmCardAdd struct {
 
 func (x *VmCardAdd) Reset() {
 	*x = VmCardAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29898,7 +30396,7 @@ func (x *VmCardAdd) String() string {
 func (*VmCardAdd) ProtoMessage() {}
 
 func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29911,7 +30409,7 @@ func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardAdd.ProtoReflect.Descriptor instead.
 func (*VmCardAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{450}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{457}
 }
 
 func (x *VmCardAdd) GetNetwork() string {
@@ -29955,7 +30453,7 @@ type VmCardSet struct {
 
 func (x *VmCardSet) Reset() {
 	*x = VmCardSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29967,7 +30465,7 @@ func (x *VmCardSet) String() string {
 func (*VmCardSet) ProtoMessage() {}
 
 func (x *VmCardSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29980,7 +30478,7 @@ func (x *VmCardSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardSet.ProtoReflect.Descriptor instead.
 func (*VmCardSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{451}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{458}
 }
 
 func (x *VmCardSet) GetCard() string {
@@ -30027,7 +30525,7 @@ type VmCardRemove struct {
 
 func (x *VmCardRemove) Reset() {
 	*x = VmCardRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30039,7 +30537,7 @@ func (x *VmCardRemove) String() string {
 func (*VmCardRemove) ProtoMessage() {}
 
 func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30052,7 +30550,7 @@ func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardRemove.ProtoReflect.Descriptor instead.
 func (*VmCardRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{452}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{459}
 }
 
 func (x *VmCardRemove) GetCard() string {
@@ -30078,7 +30576,7 @@ type VmChangeResponse struct {
 
 func (x *VmChangeResponse) Reset() {
 	*x = VmChangeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30090,7 +30588,7 @@ func (x *VmChangeResponse) String() string {
 func (*VmChangeResponse) ProtoMessage() {}
 
 func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30103,7 +30601,7 @@ func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeResponse.ProtoReflect.Descriptor instead.
 func (*VmChangeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{453}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{460}
 }
 
 func (x *VmChangeResponse) GetRunning() bool {
@@ -30174,7 +30672,7 @@ type VmDifference struct {
 
 func (x *VmDifference) Reset() {
 	*x = VmDifference{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30186,7 +30684,7 @@ func (x *VmDifference) String() string {
 func (*VmDifference) ProtoMessage() {}
 
 func (x *VmDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30199,7 +30697,7 @@ func (x *VmDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDifference.ProtoReflect.Descriptor instead.
 func (*VmDifference) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{454}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{461}
 }
 
 func (x *VmDifference) GetSetting() string {
@@ -30239,7 +30737,7 @@ type VmDiskInfo struct {
 
 func (x *VmDiskInfo) Reset() {
 	*x = VmDiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30251,7 +30749,7 @@ func (x *VmDiskInfo) String() string {
 func (*VmDiskInfo) ProtoMessage() {}
 
 func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30264,7 +30762,7 @@ func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskInfo.ProtoReflect.Descriptor instead.
 func (*VmDiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{455}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{462}
 }
 
 func (x *VmDiskInfo) GetPath() string {
@@ -30336,7 +30834,7 @@ type VmCardInfo struct {
 
 func (x *VmCardInfo) Reset() {
 	*x = VmCardInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30348,7 +30846,7 @@ func (x *VmCardInfo) String() string {
 func (*VmCardInfo) ProtoMessage() {}
 
 func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30361,7 +30859,7 @@ func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardInfo.ProtoReflect.Descriptor instead.
 func (*VmCardInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{456}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{463}
 }
 
 func (x *VmCardInfo) GetMac() string {
@@ -30415,7 +30913,7 @@ type MediumInfo struct {
 
 func (x *MediumInfo) Reset() {
 	*x = MediumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30427,7 +30925,7 @@ func (x *MediumInfo) String() string {
 func (*MediumInfo) ProtoMessage() {}
 
 func (x *MediumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30440,7 +30938,7 @@ func (x *MediumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumInfo.ProtoReflect.Descriptor instead.
 func (*MediumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{457}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{464}
 }
 
 func (x *MediumInfo) GetName() string {
@@ -30503,7 +31001,7 @@ type MediaAddRequest struct {
 
 func (x *MediaAddRequest) Reset() {
 	*x = MediaAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30515,7 +31013,7 @@ func (x *MediaAddRequest) String() string {
 func (*MediaAddRequest) ProtoMessage() {}
 
 func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30528,7 +31026,7 @@ func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddRequest.ProtoReflect.Descriptor instead.
 func (*MediaAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{458}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{465}
 }
 
 func (x *MediaAddRequest) GetStart() *MediumStart {
@@ -30564,7 +31062,7 @@ type MediumStart struct {
 
 func (x *MediumStart) Reset() {
 	*x = MediumStart{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30576,7 +31074,7 @@ func (x *MediumStart) String() string {
 func (*MediumStart) ProtoMessage() {}
 
 func (x *MediumStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30589,7 +31087,7 @@ func (x *MediumStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumStart.ProtoReflect.Descriptor instead.
 func (*MediumStart) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{459}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{466}
 }
 
 func (x *MediumStart) GetName() string {
@@ -30630,7 +31128,7 @@ type MediumEnd struct {
 
 func (x *MediumEnd) Reset() {
 	*x = MediumEnd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30642,7 +31140,7 @@ func (x *MediumEnd) String() string {
 func (*MediumEnd) ProtoMessage() {}
 
 func (x *MediumEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30655,7 +31153,7 @@ func (x *MediumEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumEnd.ProtoReflect.Descriptor instead.
 func (*MediumEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{460}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{467}
 }
 
 func (x *MediumEnd) GetSize() int64 {
@@ -30681,7 +31179,7 @@ type MediaAddResponse struct {
 
 func (x *MediaAddResponse) Reset() {
 	*x = MediaAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30693,7 +31191,7 @@ func (x *MediaAddResponse) String() string {
 func (*MediaAddResponse) ProtoMessage() {}
 
 func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30706,7 +31204,7 @@ func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddResponse.ProtoReflect.Descriptor instead.
 func (*MediaAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{461}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{468}
 }
 
 func (x *MediaAddResponse) GetMedium() *MediumInfo {
@@ -30735,7 +31233,7 @@ type UploadInfo struct {
 
 func (x *UploadInfo) Reset() {
 	*x = UploadInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30747,7 +31245,7 @@ func (x *UploadInfo) String() string {
 func (*UploadInfo) ProtoMessage() {}
 
 func (x *UploadInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30760,7 +31258,7 @@ func (x *UploadInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadInfo.ProtoReflect.Descriptor instead.
 func (*UploadInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{462}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{469}
 }
 
 func (x *UploadInfo) GetId() string {
@@ -30840,7 +31338,7 @@ type UploadWriteRequest struct {
 
 func (x *UploadWriteRequest) Reset() {
 	*x = UploadWriteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30852,7 +31350,7 @@ func (x *UploadWriteRequest) String() string {
 func (*UploadWriteRequest) ProtoMessage() {}
 
 func (x *UploadWriteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30865,7 +31363,7 @@ func (x *UploadWriteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadWriteRequest.ProtoReflect.Descriptor instead.
 func (*UploadWriteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{463}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{470}
 }
 
 func (x *UploadWriteRequest) GetId() string {
@@ -30922,7 +31420,7 @@ type UploadFinishRequest struct {
 
 func (x *UploadFinishRequest) Reset() {
 	*x = UploadFinishRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30934,7 +31432,7 @@ func (x *UploadFinishRequest) String() string {
 func (*UploadFinishRequest) ProtoMessage() {}
 
 func (x *UploadFinishRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30947,7 +31445,7 @@ func (x *UploadFinishRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadFinishRequest.ProtoReflect.Descriptor instead.
 func (*UploadFinishRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{464}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{471}
 }
 
 func (x *UploadFinishRequest) GetId() string {
@@ -30986,7 +31484,7 @@ type UploadListRequest struct {
 
 func (x *UploadListRequest) Reset() {
 	*x = UploadListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30998,7 +31496,7 @@ func (x *UploadListRequest) String() string {
 func (*UploadListRequest) ProtoMessage() {}
 
 func (x *UploadListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31011,7 +31509,7 @@ func (x *UploadListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadListRequest.ProtoReflect.Descriptor instead.
 func (*UploadListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{465}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{472}
 }
 
 type UploadListResponse struct {
@@ -31023,7 +31521,7 @@ type UploadListResponse struct {
 
 func (x *UploadListResponse) Reset() {
 	*x = UploadListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31035,7 +31533,7 @@ func (x *UploadListResponse) String() string {
 func (*UploadListResponse) ProtoMessage() {}
 
 func (x *UploadListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31048,7 +31546,7 @@ func (x *UploadListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadListResponse.ProtoReflect.Descriptor instead.
 func (*UploadListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{466}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{473}
 }
 
 func (x *UploadListResponse) GetUploads() []*UploadInfo {
@@ -31068,7 +31566,7 @@ type UploadCancelRequest struct {
 
 func (x *UploadCancelRequest) Reset() {
 	*x = UploadCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31080,7 +31578,7 @@ func (x *UploadCancelRequest) String() string {
 func (*UploadCancelRequest) ProtoMessage() {}
 
 func (x *UploadCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31093,7 +31591,7 @@ func (x *UploadCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadCancelRequest.ProtoReflect.Descriptor instead.
 func (*UploadCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{467}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{474}
 }
 
 func (x *UploadCancelRequest) GetId() string {
@@ -31118,7 +31616,7 @@ type UploadCancelResponse struct {
 
 func (x *UploadCancelResponse) Reset() {
 	*x = UploadCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31130,7 +31628,7 @@ func (x *UploadCancelResponse) String() string {
 func (*UploadCancelResponse) ProtoMessage() {}
 
 func (x *UploadCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31143,7 +31641,7 @@ func (x *UploadCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadCancelResponse.ProtoReflect.Descriptor instead.
 func (*UploadCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{468}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{475}
 }
 
 type MediaListRequest struct {
@@ -31154,7 +31652,7 @@ type MediaListRequest struct {
 
 func (x *MediaListRequest) Reset() {
 	*x = MediaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31166,7 +31664,7 @@ func (x *MediaListRequest) String() string {
 func (*MediaListRequest) ProtoMessage() {}
 
 func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31179,7 +31677,7 @@ func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListRequest.ProtoReflect.Descriptor instead.
 func (*MediaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{469}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{476}
 }
 
 type MediaListResponse struct {
@@ -31192,7 +31690,7 @@ type MediaListResponse struct {
 
 func (x *MediaListResponse) Reset() {
 	*x = MediaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31204,7 +31702,7 @@ func (x *MediaListResponse) String() string {
 func (*MediaListResponse) ProtoMessage() {}
 
 func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31217,7 +31715,7 @@ func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListResponse.ProtoReflect.Descriptor instead.
 func (*MediaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{470}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{477}
 }
 
 func (x *MediaListResponse) GetMedia() []*MediumInfo {
@@ -31244,7 +31742,7 @@ type MediaRemoveRequest struct {
 
 func (x *MediaRemoveRequest) Reset() {
 	*x = MediaRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31256,7 +31754,7 @@ func (x *MediaRemoveRequest) String() string {
 func (*MediaRemoveRequest) ProtoMessage() {}
 
 func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31269,7 +31767,7 @@ func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MediaRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{471}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{478}
 }
 
 func (x *MediaRemoveRequest) GetName() string {
@@ -31295,7 +31793,7 @@ type MediaRemoveResponse struct {
 
 func (x *MediaRemoveResponse) Reset() {
 	*x = MediaRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31307,7 +31805,7 @@ func (x *MediaRemoveResponse) String() string {
 func (*MediaRemoveResponse) ProtoMessage() {}
 
 func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31320,7 +31818,7 @@ func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveResponse.ProtoReflect.Descriptor instead.
 func (*MediaRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{472}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{479}
 }
 
 func (x *MediaRemoveResponse) GetMedium() *MediumInfo {
@@ -31339,7 +31837,7 @@ type VmScreenshotRequest struct {
 
 func (x *VmScreenshotRequest) Reset() {
 	*x = VmScreenshotRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31351,7 +31849,7 @@ func (x *VmScreenshotRequest) String() string {
 func (*VmScreenshotRequest) ProtoMessage() {}
 
 func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31364,7 +31862,7 @@ func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotRequest.ProtoReflect.Descriptor instead.
 func (*VmScreenshotRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{473}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{480}
 }
 
 func (x *VmScreenshotRequest) GetName() string {
@@ -31383,7 +31881,7 @@ type VmScreenshotResponse struct {
 
 func (x *VmScreenshotResponse) Reset() {
 	*x = VmScreenshotResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31395,7 +31893,7 @@ func (x *VmScreenshotResponse) String() string {
 func (*VmScreenshotResponse) ProtoMessage() {}
 
 func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31408,7 +31906,7 @@ func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotResponse.ProtoReflect.Descriptor instead.
 func (*VmScreenshotResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{474}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{481}
 }
 
 func (x *VmScreenshotResponse) GetPng() []byte {
@@ -31428,7 +31926,7 @@ type VmSendKeysRequest struct {
 
 func (x *VmSendKeysRequest) Reset() {
 	*x = VmSendKeysRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31440,7 +31938,7 @@ func (x *VmSendKeysRequest) String() string {
 func (*VmSendKeysRequest) ProtoMessage() {}
 
 func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31453,7 +31951,7 @@ func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysRequest.ProtoReflect.Descriptor instead.
 func (*VmSendKeysRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{475}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{482}
 }
 
 func (x *VmSendKeysRequest) GetName() string {
@@ -31478,7 +31976,7 @@ type VmSendKeysResponse struct {
 
 func (x *VmSendKeysResponse) Reset() {
 	*x = VmSendKeysResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31490,7 +31988,7 @@ func (x *VmSendKeysResponse) String() string {
 func (*VmSendKeysResponse) ProtoMessage() {}
 
 func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31503,7 +32001,7 @@ func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysResponse.ProtoReflect.Descriptor instead.
 func (*VmSendKeysResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{476}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{483}
 }
 
 type VmShowRequest struct {
@@ -31517,7 +32015,7 @@ type VmShowRequest struct {
 
 func (x *VmShowRequest) Reset() {
 	*x = VmShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31529,7 +32027,7 @@ func (x *VmShowRequest) String() string {
 func (*VmShowRequest) ProtoMessage() {}
 
 func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31542,7 +32040,7 @@ func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowRequest.ProtoReflect.Descriptor instead.
 func (*VmShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{477}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{484}
 }
 
 func (x *VmShowRequest) GetName() string {
@@ -31586,7 +32084,7 @@ type VmShowResponse struct {
 
 func (x *VmShowResponse) Reset() {
 	*x = VmShowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31598,7 +32096,7 @@ func (x *VmShowResponse) String() string {
 func (*VmShowResponse) ProtoMessage() {}
 
 func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31611,7 +32109,7 @@ func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowResponse.ProtoReflect.Descriptor instead.
 func (*VmShowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{478}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{485}
 }
 
 func (x *VmShowResponse) GetGroup() *GroupInfo {
@@ -31709,7 +32207,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31721,7 +32219,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31734,7 +32232,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{479}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{486}
 }
 
 func (x *Chunk) GetName() string {
@@ -31768,7 +32266,7 @@ type QuickMigrateRequest struct {
 
 func (x *QuickMigrateRequest) Reset() {
 	*x = QuickMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31780,7 +32278,7 @@ func (x *QuickMigrateRequest) String() string {
 func (*QuickMigrateRequest) ProtoMessage() {}
 
 func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31793,7 +32291,7 @@ func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuickMigrateRequest.ProtoReflect.Descriptor instead.
 func (*QuickMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{480}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{487}
 }
 
 func (x *QuickMigrateRequest) GetVm() string {
@@ -31822,7 +32320,7 @@ type LiveMigrateRequest struct {
 
 func (x *LiveMigrateRequest) Reset() {
 	*x = LiveMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31834,7 +32332,7 @@ func (x *LiveMigrateRequest) String() string {
 func (*LiveMigrateRequest) ProtoMessage() {}
 
 func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31847,7 +32345,7 @@ func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveMigrateRequest.ProtoReflect.Descriptor instead.
 func (*LiveMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{481}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{488}
 }
 
 func (x *LiveMigrateRequest) GetVm() string {
@@ -31893,7 +32391,7 @@ type MigrationOptions struct {
 
 func (x *MigrationOptions) Reset() {
 	*x = MigrationOptions{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[489]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31905,7 +32403,7 @@ func (x *MigrationOptions) String() string {
 func (*MigrationOptions) ProtoMessage() {}
 
 func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[489]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31918,7 +32416,7 @@ func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOptions.ProtoReflect.Descriptor instead.
 func (*MigrationOptions) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{482}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{489}
 }
 
 func (x *MigrationOptions) GetStreams() uint32 {
@@ -31974,7 +32472,7 @@ type MigrationFactsRequest struct {
 
 func (x *MigrationFactsRequest) Reset() {
 	*x = MigrationFactsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[490]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31986,7 +32484,7 @@ func (x *MigrationFactsRequest) String() string {
 func (*MigrationFactsRequest) ProtoMessage() {}
 
 func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[490]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31999,7 +32497,7 @@ func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsRequest.ProtoReflect.Descriptor instead.
 func (*MigrationFactsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{483}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{490}
 }
 
 func (x *MigrationFactsRequest) GetNetworks() []string {
@@ -32045,7 +32543,7 @@ type MigrationFactsResponse struct {
 
 func (x *MigrationFactsResponse) Reset() {
 	*x = MigrationFactsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[491]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32057,7 +32555,7 @@ func (x *MigrationFactsResponse) String() string {
 func (*MigrationFactsResponse) ProtoMessage() {}
 
 func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[491]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32070,7 +32568,7 @@ func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsResponse.ProtoReflect.Descriptor instead.
 func (*MigrationFactsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{484}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{491}
 }
 
 func (x *MigrationFactsResponse) GetName() string {
@@ -32183,7 +32681,7 @@ type CpuVerdict struct {
 
 func (x *CpuVerdict) Reset() {
 	*x = CpuVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[492]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32195,7 +32693,7 @@ func (x *CpuVerdict) String() string {
 func (*CpuVerdict) ProtoMessage() {}
 
 func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[492]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32208,7 +32706,7 @@ func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuVerdict.ProtoReflect.Descriptor instead.
 func (*CpuVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{485}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{492}
 }
 
 func (x *CpuVerdict) GetKnown() bool {
@@ -32243,7 +32741,7 @@ type MigrationCheckRequest struct {
 
 func (x *MigrationCheckRequest) Reset() {
 	*x = MigrationCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[493]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32255,7 +32753,7 @@ func (x *MigrationCheckRequest) String() string {
 func (*MigrationCheckRequest) ProtoMessage() {}
 
 func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[493]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32268,7 +32766,7 @@ func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{486}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{493}
 }
 
 func (x *MigrationCheckRequest) GetVm() string {
@@ -32311,7 +32809,7 @@ type MigrationCheckResponse struct {
 
 func (x *MigrationCheckResponse) Reset() {
 	*x = MigrationCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[494]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32323,7 +32821,7 @@ func (x *MigrationCheckResponse) String() string {
 func (*MigrationCheckResponse) ProtoMessage() {}
 
 func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[494]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32336,7 +32834,7 @@ func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{487}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{494}
 }
 
 func (x *MigrationCheckResponse) GetVm() string {
@@ -32428,7 +32926,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[495]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32440,7 +32938,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[495]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32453,7 +32951,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{488}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{495}
 }
 
 func (x *MigrationFinding) GetSeverity() string {
@@ -32492,7 +32990,7 @@ type MigrationListRequest struct {
 
 func (x *MigrationListRequest) Reset() {
 	*x = MigrationListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[489]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[496]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32504,7 +33002,7 @@ func (x *MigrationListRequest) String() string {
 func (*MigrationListRequest) ProtoMessage() {}
 
 func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[489]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[496]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32517,7 +33015,7 @@ func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListRequest.ProtoReflect.Descriptor instead.
 func (*MigrationListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{489}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{496}
 }
 
 type MigrationListResponse struct {
@@ -32529,7 +33027,7 @@ type MigrationListResponse struct {
 
 func (x *MigrationListResponse) Reset() {
 	*x = MigrationListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[490]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[497]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32541,7 +33039,7 @@ func (x *MigrationListResponse) String() string {
 func (*MigrationListResponse) ProtoMessage() {}
 
 func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[490]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[497]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32554,7 +33052,7 @@ func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListResponse.ProtoReflect.Descriptor instead.
 func (*MigrationListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{490}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{497}
 }
 
 func (x *MigrationListResponse) GetMoves() []*MigrationUpdate {
@@ -32573,7 +33071,7 @@ type MigrationCancelRequest struct {
 
 func (x *MigrationCancelRequest) Reset() {
 	*x = MigrationCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[491]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[498]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32585,7 +33083,7 @@ func (x *MigrationCancelRequest) String() string {
 func (*MigrationCancelRequest) ProtoMessage() {}
 
 func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[491]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[498]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32598,7 +33096,7 @@ func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{491}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{498}
 }
 
 func (x *MigrationCancelRequest) GetVm() string {
@@ -32616,7 +33114,7 @@ type MigrationCancelResponse struct {
 
 func (x *MigrationCancelResponse) Reset() {
 	*x = MigrationCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[492]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[499]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32628,7 +33126,7 @@ func (x *MigrationCancelResponse) String() string {
 func (*MigrationCancelResponse) ProtoMessage() {}
 
 func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[492]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[499]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32641,7 +33139,7 @@ func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{492}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{499}
 }
 
 type MigrationSettings struct {
@@ -32656,7 +33154,7 @@ type MigrationSettings struct {
 
 func (x *MigrationSettings) Reset() {
 	*x = MigrationSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[493]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[500]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32668,7 +33166,7 @@ func (x *MigrationSettings) String() string {
 func (*MigrationSettings) ProtoMessage() {}
 
 func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[493]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[500]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32681,7 +33179,7 @@ func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSettings.ProtoReflect.Descriptor instead.
 func (*MigrationSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{493}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{500}
 }
 
 func (x *MigrationSettings) GetOut() uint32 {
@@ -32724,7 +33222,7 @@ type MigrationSetRequest struct {
 
 func (x *MigrationSetRequest) Reset() {
 	*x = MigrationSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[494]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[501]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32736,7 +33234,7 @@ func (x *MigrationSetRequest) String() string {
 func (*MigrationSetRequest) ProtoMessage() {}
 
 func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[494]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[501]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32749,7 +33247,7 @@ func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetRequest.ProtoReflect.Descriptor instead.
 func (*MigrationSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{494}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{501}
 }
 
 func (x *MigrationSetRequest) GetOut() uint32 {
@@ -32789,7 +33287,7 @@ type MigrationSetResponse struct {
 
 func (x *MigrationSetResponse) Reset() {
 	*x = MigrationSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[495]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[502]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32801,7 +33299,7 @@ func (x *MigrationSetResponse) String() string {
 func (*MigrationSetResponse) ProtoMessage() {}
 
 func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[495]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[502]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32814,7 +33312,7 @@ func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetResponse.ProtoReflect.Descriptor instead.
 func (*MigrationSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{495}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{502}
 }
 
 func (x *MigrationSetResponse) GetSettings() *MigrationSettings {
@@ -32860,7 +33358,7 @@ type MigrationUpdate struct {
 
 func (x *MigrationUpdate) Reset() {
 	*x = MigrationUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[496]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[503]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32872,7 +33370,7 @@ func (x *MigrationUpdate) String() string {
 func (*MigrationUpdate) ProtoMessage() {}
 
 func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[496]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[503]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32885,7 +33383,7 @@ func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationUpdate.ProtoReflect.Descriptor instead.
 func (*MigrationUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{496}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{503}
 }
 
 func (x *MigrationUpdate) GetId() uint64 {
@@ -33094,7 +33592,7 @@ type EventAddRequest struct {
 
 func (x *EventAddRequest) Reset() {
 	*x = EventAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[497]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[504]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33106,7 +33604,7 @@ func (x *EventAddRequest) String() string {
 func (*EventAddRequest) ProtoMessage() {}
 
 func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[497]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[504]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33119,7 +33617,7 @@ func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddRequest.ProtoReflect.Descriptor instead.
 func (*EventAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{497}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{504}
 }
 
 func (x *EventAddRequest) GetText() string {
@@ -33144,7 +33642,7 @@ type EventAddResponse struct {
 
 func (x *EventAddResponse) Reset() {
 	*x = EventAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[498]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[505]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33156,7 +33654,7 @@ func (x *EventAddResponse) String() string {
 func (*EventAddResponse) ProtoMessage() {}
 
 func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[498]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[505]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33169,7 +33667,7 @@ func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddResponse.ProtoReflect.Descriptor instead.
 func (*EventAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{498}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{505}
 }
 
 type LogCollectRequest struct {
@@ -33183,7 +33681,7 @@ type LogCollectRequest struct {
 
 func (x *LogCollectRequest) Reset() {
 	*x = LogCollectRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[499]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[506]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33195,7 +33693,7 @@ func (x *LogCollectRequest) String() string {
 func (*LogCollectRequest) ProtoMessage() {}
 
 func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[499]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[506]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33208,7 +33706,7 @@ func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCollectRequest.ProtoReflect.Descriptor instead.
 func (*LogCollectRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{499}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{506}
 }
 
 func (x *LogCollectRequest) GetNode() string {
@@ -33243,7 +33741,7 @@ type LogPiece struct {
 
 func (x *LogPiece) Reset() {
 	*x = LogPiece{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[500]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[507]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33255,7 +33753,7 @@ func (x *LogPiece) String() string {
 func (*LogPiece) ProtoMessage() {}
 
 func (x *LogPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[500]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[507]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33268,7 +33766,7 @@ func (x *LogPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPiece.ProtoReflect.Descriptor instead.
 func (*LogPiece) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{500}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{507}
 }
 
 func (x *LogPiece) GetFile() string {
@@ -33308,7 +33806,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[501]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[508]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33320,7 +33818,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[501]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[508]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33333,7 +33831,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{501}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{508}
 }
 
 func (x *EventsRequest) GetFollow() bool {
@@ -33401,7 +33899,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[502]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[509]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33413,7 +33911,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[502]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[509]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33426,7 +33924,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{502}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{509}
 }
 
 func (x *Event) GetId() uint64 {
@@ -33498,7 +33996,7 @@ type CheckpointRevertCheckResponse struct {
 
 func (x *CheckpointRevertCheckResponse) Reset() {
 	*x = CheckpointRevertCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[503]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[510]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33510,7 +34008,7 @@ func (x *CheckpointRevertCheckResponse) String() string {
 func (*CheckpointRevertCheckResponse) ProtoMessage() {}
 
 func (x *CheckpointRevertCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[503]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[510]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33523,7 +34021,7 @@ func (x *CheckpointRevertCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertCheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{503}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{510}
 }
 
 func (x *CheckpointRevertCheckResponse) GetCheckpoint() string {
@@ -33580,7 +34078,7 @@ type TrashEntry struct {
 
 func (x *TrashEntry) Reset() {
 	*x = TrashEntry{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[504]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[511]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33592,7 +34090,7 @@ func (x *TrashEntry) String() string {
 func (*TrashEntry) ProtoMessage() {}
 
 func (x *TrashEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[504]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[511]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33605,7 +34103,7 @@ func (x *TrashEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEntry.ProtoReflect.Descriptor instead.
 func (*TrashEntry) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{504}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{511}
 }
 
 func (x *TrashEntry) GetId() string {
@@ -33687,7 +34185,7 @@ type TrashListRequest struct {
 
 func (x *TrashListRequest) Reset() {
 	*x = TrashListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[505]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[512]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33699,7 +34197,7 @@ func (x *TrashListRequest) String() string {
 func (*TrashListRequest) ProtoMessage() {}
 
 func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[505]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[512]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33712,7 +34210,7 @@ func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListRequest.ProtoReflect.Descriptor instead.
 func (*TrashListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{505}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{512}
 }
 
 func (x *TrashListRequest) GetVolume() string {
@@ -33733,7 +34231,7 @@ type TrashListResponse struct {
 
 func (x *TrashListResponse) Reset() {
 	*x = TrashListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[506]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[513]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33745,7 +34243,7 @@ func (x *TrashListResponse) String() string {
 func (*TrashListResponse) ProtoMessage() {}
 
 func (x *TrashListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[506]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[513]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33758,7 +34256,7 @@ func (x *TrashListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListResponse.ProtoReflect.Descriptor instead.
 func (*TrashListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{506}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{513}
 }
 
 func (x *TrashListResponse) GetEntries() []*TrashEntry {
@@ -33797,7 +34295,7 @@ type TrashRestoreRequest struct {
 
 func (x *TrashRestoreRequest) Reset() {
 	*x = TrashRestoreRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[507]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[514]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33809,7 +34307,7 @@ func (x *TrashRestoreRequest) String() string {
 func (*TrashRestoreRequest) ProtoMessage() {}
 
 func (x *TrashRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[507]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[514]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33822,7 +34320,7 @@ func (x *TrashRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashRestoreRequest.ProtoReflect.Descriptor instead.
 func (*TrashRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{507}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{514}
 }
 
 func (x *TrashRestoreRequest) GetEntry() string {
@@ -33891,7 +34389,7 @@ type TrashRestoreResponse struct {
 
 func (x *TrashRestoreResponse) Reset() {
 	*x = TrashRestoreResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[508]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[515]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33903,7 +34401,7 @@ func (x *TrashRestoreResponse) String() string {
 func (*TrashRestoreResponse) ProtoMessage() {}
 
 func (x *TrashRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[508]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[515]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33916,7 +34414,7 @@ func (x *TrashRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashRestoreResponse.ProtoReflect.Descriptor instead.
 func (*TrashRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{508}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{515}
 }
 
 func (x *TrashRestoreResponse) GetEntry() *TrashEntry {
@@ -33992,7 +34490,7 @@ type TrashEmptyRequest struct {
 
 func (x *TrashEmptyRequest) Reset() {
 	*x = TrashEmptyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[509]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[516]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34004,7 +34502,7 @@ func (x *TrashEmptyRequest) String() string {
 func (*TrashEmptyRequest) ProtoMessage() {}
 
 func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[509]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[516]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34017,7 +34515,7 @@ func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyRequest.ProtoReflect.Descriptor instead.
 func (*TrashEmptyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{509}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{516}
 }
 
 func (x *TrashEmptyRequest) GetEntries() []string {
@@ -34043,7 +34541,7 @@ type TrashEmptyResponse struct {
 
 func (x *TrashEmptyResponse) Reset() {
 	*x = TrashEmptyResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[510]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[517]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34055,7 +34553,7 @@ func (x *TrashEmptyResponse) String() string {
 func (*TrashEmptyResponse) ProtoMessage() {}
 
 func (x *TrashEmptyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[510]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[517]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34068,7 +34566,7 @@ func (x *TrashEmptyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyResponse.ProtoReflect.Descriptor instead.
 func (*TrashEmptyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{510}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{517}
 }
 
 func (x *TrashEmptyResponse) GetDeleted() []*TrashEntry {
@@ -34087,7 +34585,7 @@ type TrashSetRequest struct {
 
 func (x *TrashSetRequest) Reset() {
 	*x = TrashSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[511]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[518]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34099,7 +34597,7 @@ func (x *TrashSetRequest) String() string {
 func (*TrashSetRequest) ProtoMessage() {}
 
 func (x *TrashSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[511]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[518]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34112,7 +34610,7 @@ func (x *TrashSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSetRequest.ProtoReflect.Descriptor instead.
 func (*TrashSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{511}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{518}
 }
 
 func (x *TrashSetRequest) GetKeepMs() int64 {
@@ -34131,7 +34629,7 @@ type TrashSetResponse struct {
 
 func (x *TrashSetResponse) Reset() {
 	*x = TrashSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[512]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[519]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34143,7 +34641,7 @@ func (x *TrashSetResponse) String() string {
 func (*TrashSetResponse) ProtoMessage() {}
 
 func (x *TrashSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[512]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[519]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34156,7 +34654,7 @@ func (x *TrashSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSetResponse.ProtoReflect.Descriptor instead.
 func (*TrashSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{512}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{519}
 }
 
 func (x *TrashSetResponse) GetKeepMs() int64 {
@@ -34238,7 +34736,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06portal\x18\x01 \x01(\tR\x06portal\x12\x18\n" +
 	"\atargets\x18\x02 \x03(\tR\atargets\x12\x1f\n" +
 	"\vother_nodes\x18\x03 \x03(\tR\n" +
-	"otherNodes\"\xf4\x01\n" +
+	"otherNodes\"l\n" +
+	"\x19ProblemAcknowledgeRequest\x12\x1f\n" +
+	"\aproblem\x18\x01 \x01(\tB\x05\xa8\xb6\x18\x80\bR\aproblem\x12\x15\n" +
+	"\x06for_ms\x18\x02 \x01(\x03R\x05forMs\x12\x17\n" +
+	"\x03why\x18\x03 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x03why\">\n" +
+	"\x1bProblemUnacknowledgeRequest\x12\x1f\n" +
+	"\aproblem\x18\x01 \x01(\tB\x05\xa8\xb6\x18\x80\bR\aproblem\"\x1e\n" +
+	"\x1cProblemUnacknowledgeResponse\"\xf4\x01\n" +
 	"\tQuotaInfo\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x1d\n" +
 	"\n" +
@@ -35288,8 +35793,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"ArmRequest\"\r\n" +
 	"\vArmResponse\"\x0f\n" +
-	"\rStatusRequest\"\x98\n" +
-	"\n" +
+	"\rStatusRequest\"\x9c\r\n" +
 	"\x0eStatusResponse\x125\n" +
 	"\acluster\x18\x01 \x01(\v2\x1b.quorate.api.v1.ClusterInfoR\acluster\x122\n" +
 	"\x06quorum\x18\x02 \x01(\v2\x1a.quorate.api.v1.QuorumInfoR\x06quorum\x12.\n" +
@@ -35314,7 +35818,39 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05peers\x18\xb9\b \x03(\v2\x18.quorate.api.v1.PeerInfoR\x05peers\x128\n" +
 	"\bproblems\x18\xa0\x06 \x03(\v2\x1b.quorate.api.v1.ProblemInfoR\bproblems\x129\n" +
 	"\tsan_paths\x18\xec\t \x03(\v2\x1b.quorate.api.v1.SanPathInfoR\bsanPaths\x129\n" +
-	"\bshutdown\x18\xa4\r \x01(\v2\x1c.quorate.api.v1.ShutdownInfoR\bshutdown:\x92\x01ҵ\x18\x8d\x01cluster quorum nodes disks volumes groups stale networks disarmed? shutdown? update? shortages? problems backups? replicas? peers? san_paths?\"\xe7\x01\n" +
+	"\bshutdown\x18\xa4\r \x01(\v2\x1c.quorate.api.v1.ShutdownInfoR\bshutdown\x12\x19\n" +
+	"\averdict\x18\xc0\x11 \x01(\tR\averdict\x12=\n" +
+	"\vunconfirmed\x18\xc1\x11 \x03(\v2\x1a.quorate.api.v1.NoticeInfoR\vunconfirmed\x121\n" +
+	"\x05setup\x18\xc2\x11 \x03(\v2\x1a.quorate.api.v1.NoticeInfoR\x05setup\x128\n" +
+	"\bpromises\x18\xc3\x11 \x03(\v2\x1b.quorate.api.v1.PromiseInfoR\bpromises\x128\n" +
+	"\bfindings\x18\xc4\x11 \x03(\v2\x1b.quorate.api.v1.FindingInfoR\bfindings\x12P\n" +
+	"\x10acknowledgements\x18\xc5\x11 \x03(\v2#.quorate.api.v1.AcknowledgementInfoR\x10acknowledgements:\xc3\x01ҵ\x18\xbe\x01cluster quorum nodes disks volumes groups stale networks disarmed? shutdown? update? shortages? problems backups? replicas? peers? san_paths? verdict? unconfirmed? setup? promises? findings?\"\x9b\x01\n" +
+	"\vPromiseInfo\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x120\n" +
+	"\n" +
+	"coded_text\x18\xba\x17 \x01(\v2\x10.quorate.MessageR\tcodedText\x12\x14\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\x12\x1c\n" +
+	"\n" +
+	"max_age_ms\x18\x04 \x01(\x03R\bmaxAgeMs\"j\n" +
+	"\n" +
+	"NoticeInfo\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x120\n" +
+	"\n" +
+	"coded_text\x18\xb9\x17 \x01(\v2\x10.quorate.MessageR\tcodedText\x12\x16\n" +
+	"\x06action\x18\x02 \x01(\tR\x06action\"\xb8\x01\n" +
+	"\vFindingInfo\x12\x18\n" +
+	"\apromise\x18\x01 \x01(\tR\apromise\x12\x12\n" +
+	"\x04code\x18\x02 \x01(\tR\x04code\x12\x18\n" +
+	"\asubject\x18\x03 \x01(\tR\asubject\x12\x13\n" +
+	"\x05of_vm\x18\x04 \x01(\bR\x04ofVm\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x124\n" +
+	"\fcoded_reason\x18\xbd\x17 \x01(\v2\x10.quorate.MessageR\vcodedReason\"l\n" +
+	"\x13AcknowledgementInfo\x12\x18\n" +
+	"\aproblem\x18\x01 \x01(\tR\aproblem\x12\x10\n" +
+	"\x03why\x18\x02 \x01(\tR\x03why\x12\x0e\n" +
+	"\x02by\x18\x03 \x01(\tR\x02by\x12\x19\n" +
+	"\buntil_ms\x18\x04 \x01(\x03R\auntilMs\"\xe7\x01\n" +
 	"\vSanPathInfo\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04disk\x18\x02 \x01(\tR\x04disk\x12\x16\n" +
@@ -35323,7 +35859,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06access\x18\x05 \x01(\tR\x06access\x12\x1d\n" +
 	"\n" +
 	"latency_us\x18\x06 \x01(\x03R\tlatencyUs\x12\x16\n" +
-	"\x06reason\x18\a \x01(\tR\x06reason:3ҵ\x18/node disk portal state access latency_us reason\"\xe3\x01\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason:3ҵ\x18/node disk portal state access latency_us reason\"\x81\x03\n" +
 	"\vProblemInfo\x12\x1a\n" +
 	"\bseverity\x18\x01 \x01(\tR\bseverity\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x18\n" +
@@ -35333,7 +35869,9 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"coded_text\x18\xbc\x17 \x01(\v2\x10.quorate.MessageR\tcodedText\x12\x14\n" +
 	"\x05means\x18\x05 \x01(\tR\x05means\x12\x16\n" +
 	"\x06remedy\x18\x06 \x01(\tR\x06remedy\x12\x16\n" +
-	"\x06action\x18\a \x01(\tR\x06action\"\x9f\a\n" +
+	"\x06action\x18\a \x01(\tR\x06action\x12\x0e\n" +
+	"\x02id\x18\b \x01(\tR\x02id\x12G\n" +
+	"\facknowledged\x18\t \x01(\v2#.quorate.api.v1.AcknowledgementInfoR\facknowledged:Cҵ\x18?severity kind subject text means remedy action id acknowledged?\"\x9f\a\n" +
 	"\x0fGroupSetRequest\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12&\n" +
 	"\bpriority\x18\x02 \x01(\tB\x05\xa8\xb6\x18\x80\bH\x00R\bpriority\x88\x01\x01\x127\n" +
@@ -37404,7 +37942,10 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\tNeedsShow\x12 .quorate.api.v1.NeedsShowRequest\x1a!.quorate.api.v1.NeedsShowResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12]\n" +
 	"\n" +
 	"DiskRemove\x12!.quorate.api.v1.DiskRemoveRequest\x1a\".quorate.api.v1.DiskRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Z\n" +
-	"\tSanLogout\x12 .quorate.api.v1.SanLogoutRequest\x1a!.quorate.api.v1.SanLogoutResponse\"\b\x82\xb5\x18\x04 \x01(\x012\xa0\x02\n" +
+	"\tSanLogout\x12 .quorate.api.v1.SanLogoutRequest\x1a!.quorate.api.v1.SanLogoutResponse\"\b\x82\xb5\x18\x04 \x01(\x012\xf4\x01\n" +
+	"\rHealthService\x12f\n" +
+	"\x12ProblemAcknowledge\x12).quorate.api.v1.ProblemAcknowledgeRequest\x1a\x1b.quorate.api.v1.ProblemInfo\"\b\x82\xb5\x18\x04(\x01H\x01\x12{\n" +
+	"\x14ProblemUnacknowledge\x12+.quorate.api.v1.ProblemUnacknowledgeRequest\x1a,.quorate.api.v1.ProblemUnacknowledgeResponse\"\b\x82\xb5\x18\x04(\x01H\x012\xa0\x02\n" +
 	"\fQuotaService\x12\\\n" +
 	"\tQuotaList\x12 .quorate.api.v1.QuotaListRequest\x1a!.quorate.api.v1.QuotaListResponse\"\n" +
 	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12P\n" +
@@ -37427,7 +37968,7 @@ func file_cluster_api_apipb_api_proto_rawDescGZIP() []byte {
 	return file_cluster_api_apipb_api_proto_rawDescData
 }
 
-var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 525)
+var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 532)
 var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*ObjectInfo)(nil),                    // 0: quorate.api.v1.ObjectInfo
 	(*NeedsShowRequest)(nil),              // 1: quorate.api.v1.NeedsShowRequest
@@ -37436,1262 +37977,1282 @@ var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*DiskRemoveResponse)(nil),            // 4: quorate.api.v1.DiskRemoveResponse
 	(*SanLogoutRequest)(nil),              // 5: quorate.api.v1.SanLogoutRequest
 	(*SanLogoutResponse)(nil),             // 6: quorate.api.v1.SanLogoutResponse
-	(*QuotaInfo)(nil),                     // 7: quorate.api.v1.QuotaInfo
-	(*QuotaListRequest)(nil),              // 8: quorate.api.v1.QuotaListRequest
-	(*QuotaListResponse)(nil),             // 9: quorate.api.v1.QuotaListResponse
-	(*QuotaSetRequest)(nil),               // 10: quorate.api.v1.QuotaSetRequest
-	(*QuotaRemoveRequest)(nil),            // 11: quorate.api.v1.QuotaRemoveRequest
-	(*QuotaRemoveResponse)(nil),           // 12: quorate.api.v1.QuotaRemoveResponse
-	(*QuorumLost)(nil),                    // 13: quorate.api.v1.QuorumLost
-	(*ChallengeRequest)(nil),              // 14: quorate.api.v1.ChallengeRequest
-	(*ChallengeResponse)(nil),             // 15: quorate.api.v1.ChallengeResponse
-	(*OpenRequest)(nil),                   // 16: quorate.api.v1.OpenRequest
-	(*OpenResponse)(nil),                  // 17: quorate.api.v1.OpenResponse
-	(*Address)(nil),                       // 18: quorate.api.v1.Address
-	(*DescribeRequest)(nil),               // 19: quorate.api.v1.DescribeRequest
-	(*NodeDescription)(nil),               // 20: quorate.api.v1.NodeDescription
-	(*FuseLimits)(nil),                    // 21: quorate.api.v1.FuseLimits
-	(*Bridges)(nil),                       // 22: quorate.api.v1.Bridges
-	(*Bridge)(nil),                        // 23: quorate.api.v1.Bridge
-	(*CpuModel)(nil),                      // 24: quorate.api.v1.CpuModel
-	(*EnrollRequest)(nil),                 // 25: quorate.api.v1.EnrollRequest
-	(*EnrollResponse)(nil),                // 26: quorate.api.v1.EnrollResponse
-	(*JoinRequest)(nil),                   // 27: quorate.api.v1.JoinRequest
-	(*Peer)(nil),                          // 28: quorate.api.v1.Peer
-	(*JoinResponse)(nil),                  // 29: quorate.api.v1.JoinResponse
-	(*Chap)(nil),                          // 30: quorate.api.v1.Chap
-	(*SanDiscoverRequest)(nil),            // 31: quorate.api.v1.SanDiscoverRequest
-	(*SanDiscoverResponse)(nil),           // 32: quorate.api.v1.SanDiscoverResponse
-	(*SanTarget)(nil),                     // 33: quorate.api.v1.SanTarget
-	(*Lun)(nil),                           // 34: quorate.api.v1.Lun
-	(*SanLoginRequest)(nil),               // 35: quorate.api.v1.SanLoginRequest
-	(*SanLoginResponse)(nil),              // 36: quorate.api.v1.SanLoginResponse
-	(*SanListRequest)(nil),                // 37: quorate.api.v1.SanListRequest
-	(*SanListResponse)(nil),               // 38: quorate.api.v1.SanListResponse
-	(*ProbeLunRequest)(nil),               // 39: quorate.api.v1.ProbeLunRequest
-	(*ProbeLunResponse)(nil),              // 40: quorate.api.v1.ProbeLunResponse
-	(*ProbeShareRequest)(nil),             // 41: quorate.api.v1.ProbeShareRequest
-	(*ProbeShareResponse)(nil),            // 42: quorate.api.v1.ProbeShareResponse
-	(*ProbeUnitRequest)(nil),              // 43: quorate.api.v1.ProbeUnitRequest
-	(*ProbeUnitResponse)(nil),             // 44: quorate.api.v1.ProbeUnitResponse
-	(*StandingRequest)(nil),               // 45: quorate.api.v1.StandingRequest
-	(*StandingResponse)(nil),              // 46: quorate.api.v1.StandingResponse
-	(*ReachRequest)(nil),                  // 47: quorate.api.v1.ReachRequest
-	(*ReachResponse)(nil),                 // 48: quorate.api.v1.ReachResponse
-	(*Reached)(nil),                       // 49: quorate.api.v1.Reached
-	(*SurveyRequest)(nil),                 // 50: quorate.api.v1.SurveyRequest
-	(*SurveyResponse)(nil),                // 51: quorate.api.v1.SurveyResponse
-	(*QemuBuild)(nil),                     // 52: quorate.api.v1.QemuBuild
-	(*SurveyedBridge)(nil),                // 53: quorate.api.v1.SurveyedBridge
-	(*ProbeVlansRequest)(nil),             // 54: quorate.api.v1.ProbeVlansRequest
-	(*ProbeVlansResponse)(nil),            // 55: quorate.api.v1.ProbeVlansResponse
-	(*ProbedInterface)(nil),               // 56: quorate.api.v1.ProbedInterface
-	(*ReceivedProbes)(nil),                // 57: quorate.api.v1.ReceivedProbes
-	(*TimeSource)(nil),                    // 58: quorate.api.v1.TimeSource
-	(*ResolvedHost)(nil),                  // 59: quorate.api.v1.ResolvedHost
-	(*Program)(nil),                       // 60: quorate.api.v1.Program
-	(*MigrationsRequest)(nil),             // 61: quorate.api.v1.MigrationsRequest
-	(*MigrationsResponse)(nil),            // 62: quorate.api.v1.MigrationsResponse
-	(*StorageProgressRequest)(nil),        // 63: quorate.api.v1.StorageProgressRequest
-	(*StorageProgressResponse)(nil),       // 64: quorate.api.v1.StorageProgressResponse
-	(*VmMoveStorageRequest)(nil),          // 65: quorate.api.v1.VmMoveStorageRequest
-	(*StorageUpdate)(nil),                 // 66: quorate.api.v1.StorageUpdate
-	(*Progress)(nil),                      // 67: quorate.api.v1.Progress
-	(*VersionRequest)(nil),                // 68: quorate.api.v1.VersionRequest
-	(*VersionResponse)(nil),               // 69: quorate.api.v1.VersionResponse
-	(*ValidateRequest)(nil),               // 70: quorate.api.v1.ValidateRequest
-	(*ValidateUpdate)(nil),                // 71: quorate.api.v1.ValidateUpdate
-	(*Check)(nil),                         // 72: quorate.api.v1.Check
-	(*Report)(nil),                        // 73: quorate.api.v1.Report
-	(*CreateRequest)(nil),                 // 74: quorate.api.v1.CreateRequest
-	(*NodeAddRequest)(nil),                // 75: quorate.api.v1.NodeAddRequest
-	(*NodeSetRequest)(nil),                // 76: quorate.api.v1.NodeSetRequest
-	(*ClassList)(nil),                     // 77: quorate.api.v1.ClassList
-	(*LoadRequest)(nil),                   // 78: quorate.api.v1.LoadRequest
-	(*LoadResponse)(nil),                  // 79: quorate.api.v1.LoadResponse
-	(*VmTraffic)(nil),                     // 80: quorate.api.v1.VmTraffic
-	(*VmUsageRequest)(nil),                // 81: quorate.api.v1.VmUsageRequest
-	(*VmUsageResponse)(nil),               // 82: quorate.api.v1.VmUsageResponse
-	(*VmUsageInfo)(nil),                   // 83: quorate.api.v1.VmUsageInfo
-	(*VmInventoryRequest)(nil),            // 84: quorate.api.v1.VmInventoryRequest
-	(*VmInventoryResponse)(nil),           // 85: quorate.api.v1.VmInventoryResponse
-	(*VmInventoryEntry)(nil),              // 86: quorate.api.v1.VmInventoryEntry
-	(*Use)(nil),                           // 87: quorate.api.v1.Use
-	(*UpdateRunRequest)(nil),              // 88: quorate.api.v1.UpdateRunRequest
-	(*UpdateShowRequest)(nil),             // 89: quorate.api.v1.UpdateShowRequest
-	(*UpdateCancelRequest)(nil),           // 90: quorate.api.v1.UpdateCancelRequest
-	(*UpdateInfo)(nil),                    // 91: quorate.api.v1.UpdateInfo
-	(*UpdateNodeInfo)(nil),                // 92: quorate.api.v1.UpdateNodeInfo
-	(*BalanceShowRequest)(nil),            // 93: quorate.api.v1.BalanceShowRequest
-	(*BalanceSetRequest)(nil),             // 94: quorate.api.v1.BalanceSetRequest
-	(*BalanceInfo)(nil),                   // 95: quorate.api.v1.BalanceInfo
-	(*NodeLoad)(nil),                      // 96: quorate.api.v1.NodeLoad
-	(*BalanceRunRequest)(nil),             // 97: quorate.api.v1.BalanceRunRequest
-	(*BalanceRunResponse)(nil),            // 98: quorate.api.v1.BalanceRunResponse
-	(*BalanceMove)(nil),                   // 99: quorate.api.v1.BalanceMove
-	(*BalanceTestRequest)(nil),            // 100: quorate.api.v1.BalanceTestRequest
-	(*BalanceTestResponse)(nil),           // 101: quorate.api.v1.BalanceTestResponse
-	(*NodeSetResponse)(nil),               // 102: quorate.api.v1.NodeSetResponse
-	(*NodeRemoveRequest)(nil),             // 103: quorate.api.v1.NodeRemoveRequest
-	(*NodeRemoveResponse)(nil),            // 104: quorate.api.v1.NodeRemoveResponse
-	(*NodeDrainRequest)(nil),              // 105: quorate.api.v1.NodeDrainRequest
-	(*NodeDrainResponse)(nil),             // 106: quorate.api.v1.NodeDrainResponse
-	(*DrainItem)(nil),                     // 107: quorate.api.v1.DrainItem
-	(*DrainInfo)(nil),                     // 108: quorate.api.v1.DrainInfo
-	(*NodeResumeRequest)(nil),             // 109: quorate.api.v1.NodeResumeRequest
-	(*NodeResumeResponse)(nil),            // 110: quorate.api.v1.NodeResumeResponse
-	(*FenceInfo)(nil),                     // 111: quorate.api.v1.FenceInfo
-	(*FenceListRequest)(nil),              // 112: quorate.api.v1.FenceListRequest
-	(*FenceListResponse)(nil),             // 113: quorate.api.v1.FenceListResponse
-	(*FenceSetRequest)(nil),               // 114: quorate.api.v1.FenceSetRequest
-	(*FenceTestRequest)(nil),              // 115: quorate.api.v1.FenceTestRequest
-	(*FenceTestResponse)(nil),             // 116: quorate.api.v1.FenceTestResponse
-	(*PowerState)(nil),                    // 117: quorate.api.v1.PowerState
-	(*NotifyInfo)(nil),                    // 118: quorate.api.v1.NotifyInfo
-	(*NotifyListRequest)(nil),             // 119: quorate.api.v1.NotifyListRequest
-	(*NotifyListResponse)(nil),            // 120: quorate.api.v1.NotifyListResponse
-	(*NotifyAddRequest)(nil),              // 121: quorate.api.v1.NotifyAddRequest
-	(*NotifyRemoveRequest)(nil),           // 122: quorate.api.v1.NotifyRemoveRequest
-	(*NotifyRemoveResponse)(nil),          // 123: quorate.api.v1.NotifyRemoveResponse
-	(*NotifyTestRequest)(nil),             // 124: quorate.api.v1.NotifyTestRequest
-	(*NotifyTestResponse)(nil),            // 125: quorate.api.v1.NotifyTestResponse
-	(*SentTest)(nil),                      // 126: quorate.api.v1.SentTest
-	(*SendTestRequest)(nil),               // 127: quorate.api.v1.SendTestRequest
-	(*SendTestResponse)(nil),              // 128: quorate.api.v1.SendTestResponse
-	(*BackupTargetInfo)(nil),              // 129: quorate.api.v1.BackupTargetInfo
-	(*BackupArchive)(nil),                 // 130: quorate.api.v1.BackupArchive
-	(*BackupTargetSettings)(nil),          // 131: quorate.api.v1.BackupTargetSettings
-	(*BackupTargetListRequest)(nil),       // 132: quorate.api.v1.BackupTargetListRequest
-	(*BackupTargetListResponse)(nil),      // 133: quorate.api.v1.BackupTargetListResponse
-	(*BackupTargetAddRequest)(nil),        // 134: quorate.api.v1.BackupTargetAddRequest
-	(*BackupTargetSetRequest)(nil),        // 135: quorate.api.v1.BackupTargetSetRequest
-	(*BackupTargetRemoveRequest)(nil),     // 136: quorate.api.v1.BackupTargetRemoveRequest
-	(*BackupTargetRemoveResponse)(nil),    // 137: quorate.api.v1.BackupTargetRemoveResponse
-	(*BackupReachRequest)(nil),            // 138: quorate.api.v1.BackupReachRequest
-	(*BackupReachResponse)(nil),           // 139: quorate.api.v1.BackupReachResponse
-	(*BackupScheduleInfo)(nil),            // 140: quorate.api.v1.BackupScheduleInfo
-	(*BackupScheduleListRequest)(nil),     // 141: quorate.api.v1.BackupScheduleListRequest
-	(*BackupScheduleListResponse)(nil),    // 142: quorate.api.v1.BackupScheduleListResponse
-	(*BackupScheduleSetRequest)(nil),      // 143: quorate.api.v1.BackupScheduleSetRequest
-	(*BackupReportRequest)(nil),           // 144: quorate.api.v1.BackupReportRequest
-	(*BackupReportSetRequest)(nil),        // 145: quorate.api.v1.BackupReportSetRequest
-	(*BackupReportResponse)(nil),          // 146: quorate.api.v1.BackupReportResponse
-	(*BackupScheduleRemoveRequest)(nil),   // 147: quorate.api.v1.BackupScheduleRemoveRequest
-	(*BackupScheduleRemoveResponse)(nil),  // 148: quorate.api.v1.BackupScheduleRemoveResponse
-	(*BackupStanding)(nil),                // 149: quorate.api.v1.BackupStanding
-	(*BackupStatusRequest)(nil),           // 150: quorate.api.v1.BackupStatusRequest
-	(*BackupStatusResponse)(nil),          // 151: quorate.api.v1.BackupStatusResponse
-	(*BackupJobInfo)(nil),                 // 152: quorate.api.v1.BackupJobInfo
-	(*TaskListRequest)(nil),               // 153: quorate.api.v1.TaskListRequest
-	(*TaskListResponse)(nil),              // 154: quorate.api.v1.TaskListResponse
-	(*TaskRequest)(nil),                   // 155: quorate.api.v1.TaskRequest
-	(*TaskInfo)(nil),                      // 156: quorate.api.v1.TaskInfo
-	(*BackupRunRequest)(nil),              // 157: quorate.api.v1.BackupRunRequest
-	(*BackupJobsRequest)(nil),             // 158: quorate.api.v1.BackupJobsRequest
-	(*BackupJobsResponse)(nil),            // 159: quorate.api.v1.BackupJobsResponse
-	(*BackupCancelRequest)(nil),           // 160: quorate.api.v1.BackupCancelRequest
-	(*BackupCancelResponse)(nil),          // 161: quorate.api.v1.BackupCancelResponse
-	(*BackupProgressRequest)(nil),         // 162: quorate.api.v1.BackupProgressRequest
-	(*BackupProgressResponse)(nil),        // 163: quorate.api.v1.BackupProgressResponse
-	(*BackupPointInfo)(nil),               // 164: quorate.api.v1.BackupPointInfo
-	(*BackupDiskInfo)(nil),                // 165: quorate.api.v1.BackupDiskInfo
-	(*BackupListRequest)(nil),             // 166: quorate.api.v1.BackupListRequest
-	(*BackupListResponse)(nil),            // 167: quorate.api.v1.BackupListResponse
-	(*BackupChoice)(nil),                  // 168: quorate.api.v1.BackupChoice
-	(*BackupShowRequest)(nil),             // 169: quorate.api.v1.BackupShowRequest
-	(*BackupFetchRequest)(nil),            // 170: quorate.api.v1.BackupFetchRequest
-	(*BackupFetchResponse)(nil),           // 171: quorate.api.v1.BackupFetchResponse
-	(*BackupRemoveRequest)(nil),           // 172: quorate.api.v1.BackupRemoveRequest
-	(*BackupVerifyRequest)(nil),           // 173: quorate.api.v1.BackupVerifyRequest
-	(*BackupRestoreRequest)(nil),          // 174: quorate.api.v1.BackupRestoreRequest
-	(*BackupAttachRequest)(nil),           // 175: quorate.api.v1.BackupAttachRequest
-	(*BackupAttachResponse)(nil),          // 176: quorate.api.v1.BackupAttachResponse
-	(*ImportReadRequest)(nil),             // 177: quorate.api.v1.ImportReadRequest
-	(*ImportReadResponse)(nil),            // 178: quorate.api.v1.ImportReadResponse
-	(*EarlyStart)(nil),                    // 179: quorate.api.v1.EarlyStart
-	(*BackupUnlockRequest)(nil),           // 180: quorate.api.v1.BackupUnlockRequest
-	(*BackupUnlockResponse)(nil),          // 181: quorate.api.v1.BackupUnlockResponse
-	(*BackupUpdate)(nil),                  // 182: quorate.api.v1.BackupUpdate
-	(*FenceNowRequest)(nil),               // 183: quorate.api.v1.FenceNowRequest
-	(*FenceNowResponse)(nil),              // 184: quorate.api.v1.FenceNowResponse
-	(*TestPowerRequest)(nil),              // 185: quorate.api.v1.TestPowerRequest
-	(*TestPowerResponse)(nil),             // 186: quorate.api.v1.TestPowerResponse
-	(*QuarantineClearRequest)(nil),        // 187: quorate.api.v1.QuarantineClearRequest
-	(*QuarantineClearResponse)(nil),       // 188: quorate.api.v1.QuarantineClearResponse
-	(*ShutdownRequest)(nil),               // 189: quorate.api.v1.ShutdownRequest
-	(*ShutdownResponse)(nil),              // 190: quorate.api.v1.ShutdownResponse
-	(*ShutdownCancelRequest)(nil),         // 191: quorate.api.v1.ShutdownCancelRequest
-	(*ShutdownCancelResponse)(nil),        // 192: quorate.api.v1.ShutdownCancelResponse
-	(*ShutdownInfo)(nil),                  // 193: quorate.api.v1.ShutdownInfo
-	(*ShutdownPlanRequest)(nil),           // 194: quorate.api.v1.ShutdownPlanRequest
-	(*ShutdownPlanResponse)(nil),          // 195: quorate.api.v1.ShutdownPlanResponse
-	(*ShutdownWave)(nil),                  // 196: quorate.api.v1.ShutdownWave
-	(*DisarmRequest)(nil),                 // 197: quorate.api.v1.DisarmRequest
-	(*DisarmResponse)(nil),                // 198: quorate.api.v1.DisarmResponse
-	(*DisarmInfo)(nil),                    // 199: quorate.api.v1.DisarmInfo
-	(*ArmRequest)(nil),                    // 200: quorate.api.v1.ArmRequest
-	(*ArmResponse)(nil),                   // 201: quorate.api.v1.ArmResponse
-	(*StatusRequest)(nil),                 // 202: quorate.api.v1.StatusRequest
-	(*StatusResponse)(nil),                // 203: quorate.api.v1.StatusResponse
-	(*SanPathInfo)(nil),                   // 204: quorate.api.v1.SanPathInfo
-	(*ProblemInfo)(nil),                   // 205: quorate.api.v1.ProblemInfo
-	(*GroupSetRequest)(nil),               // 206: quorate.api.v1.GroupSetRequest
-	(*GroupNames)(nil),                    // 207: quorate.api.v1.GroupNames
-	(*NodeNames)(nil),                     // 208: quorate.api.v1.NodeNames
-	(*GroupSetResponse)(nil),              // 209: quorate.api.v1.GroupSetResponse
-	(*RuleSetRequest)(nil),                // 210: quorate.api.v1.RuleSetRequest
-	(*RuleSetResponse)(nil),               // 211: quorate.api.v1.RuleSetResponse
-	(*RuleRemoveRequest)(nil),             // 212: quorate.api.v1.RuleRemoveRequest
-	(*RuleRemoveResponse)(nil),            // 213: quorate.api.v1.RuleRemoveResponse
-	(*ExplainRequest)(nil),                // 214: quorate.api.v1.ExplainRequest
-	(*ExplainResponse)(nil),               // 215: quorate.api.v1.ExplainResponse
-	(*NodeVerdict)(nil),                   // 216: quorate.api.v1.NodeVerdict
-	(*PlanRequest)(nil),                   // 217: quorate.api.v1.PlanRequest
-	(*PlanResponse)(nil),                  // 218: quorate.api.v1.PlanResponse
-	(*PlanItem)(nil),                      // 219: quorate.api.v1.PlanItem
-	(*VirtualNetworkInfo)(nil),            // 220: quorate.api.v1.VirtualNetworkInfo
-	(*VirtualNetworkNode)(nil),            // 221: quorate.api.v1.VirtualNetworkNode
-	(*VirtualNetworkSetRequest)(nil),      // 222: quorate.api.v1.VirtualNetworkSetRequest
-	(*VirtualNetworkSetResponse)(nil),     // 223: quorate.api.v1.VirtualNetworkSetResponse
-	(*VirtualNetworkRemoveRequest)(nil),   // 224: quorate.api.v1.VirtualNetworkRemoveRequest
-	(*VirtualNetworkRemoveResponse)(nil),  // 225: quorate.api.v1.VirtualNetworkRemoveResponse
-	(*NetworkInfo)(nil),                   // 226: quorate.api.v1.NetworkInfo
-	(*NetworkAddress)(nil),                // 227: quorate.api.v1.NetworkAddress
-	(*ClusterSetRequest)(nil),             // 228: quorate.api.v1.ClusterSetRequest
-	(*ClusterSetResponse)(nil),            // 229: quorate.api.v1.ClusterSetResponse
-	(*ClusterCpuRequest)(nil),             // 230: quorate.api.v1.ClusterCpuRequest
-	(*ClusterCpuSetRequest)(nil),          // 231: quorate.api.v1.ClusterCpuSetRequest
-	(*ClusterCpuResponse)(nil),            // 232: quorate.api.v1.ClusterCpuResponse
-	(*CpuNode)(nil),                       // 233: quorate.api.v1.CpuNode
-	(*CpuMachine)(nil),                    // 234: quorate.api.v1.CpuMachine
-	(*ClusterUpgradeRequest)(nil),         // 235: quorate.api.v1.ClusterUpgradeRequest
-	(*ClusterUpgradeResponse)(nil),        // 236: quorate.api.v1.ClusterUpgradeResponse
-	(*ClusterBackupRequest)(nil),          // 237: quorate.api.v1.ClusterBackupRequest
-	(*ClusterBackupResponse)(nil),         // 238: quorate.api.v1.ClusterBackupResponse
-	(*ClusterRestoreRequest)(nil),         // 239: quorate.api.v1.ClusterRestoreRequest
-	(*ClusterDestroyRequest)(nil),         // 240: quorate.api.v1.ClusterDestroyRequest
-	(*ConfigExportRequest)(nil),           // 241: quorate.api.v1.ConfigExportRequest
-	(*ConfigExportResponse)(nil),          // 242: quorate.api.v1.ConfigExportResponse
-	(*UserAddRequest)(nil),                // 243: quorate.api.v1.UserAddRequest
-	(*UserRenewRequest)(nil),              // 244: quorate.api.v1.UserRenewRequest
-	(*UserRenewResponse)(nil),             // 245: quorate.api.v1.UserRenewResponse
-	(*GrantInfo)(nil),                     // 246: quorate.api.v1.GrantInfo
-	(*AccountInfo)(nil),                   // 247: quorate.api.v1.AccountInfo
-	(*AccountListRequest)(nil),            // 248: quorate.api.v1.AccountListRequest
-	(*AccountListResponse)(nil),           // 249: quorate.api.v1.AccountListResponse
-	(*AccountAddRequest)(nil),             // 250: quorate.api.v1.AccountAddRequest
-	(*AccountSetRequest)(nil),             // 251: quorate.api.v1.AccountSetRequest
-	(*AccountRemoveRequest)(nil),          // 252: quorate.api.v1.AccountRemoveRequest
-	(*AccountRemoveResponse)(nil),         // 253: quorate.api.v1.AccountRemoveResponse
-	(*OwnAccountRequest)(nil),             // 254: quorate.api.v1.OwnAccountRequest
-	(*OwnAccountResponse)(nil),            // 255: quorate.api.v1.OwnAccountResponse
-	(*OwnPasswordSetRequest)(nil),         // 256: quorate.api.v1.OwnPasswordSetRequest
-	(*OwnPasswordSetResponse)(nil),        // 257: quorate.api.v1.OwnPasswordSetResponse
-	(*OwnSecondFactorSetRequest)(nil),     // 258: quorate.api.v1.OwnSecondFactorSetRequest
-	(*OwnSecondFactorSetResponse)(nil),    // 259: quorate.api.v1.OwnSecondFactorSetResponse
-	(*LoginRequest)(nil),                  // 260: quorate.api.v1.LoginRequest
-	(*LoginResponse)(nil),                 // 261: quorate.api.v1.LoginResponse
-	(*DirectoryInfo)(nil),                 // 262: quorate.api.v1.DirectoryInfo
-	(*DirectoryGroupInfo)(nil),            // 263: quorate.api.v1.DirectoryGroupInfo
-	(*DirectoryListRequest)(nil),          // 264: quorate.api.v1.DirectoryListRequest
-	(*DirectoryListResponse)(nil),         // 265: quorate.api.v1.DirectoryListResponse
-	(*DirectorySetRequest)(nil),           // 266: quorate.api.v1.DirectorySetRequest
-	(*DirectoryRemoveRequest)(nil),        // 267: quorate.api.v1.DirectoryRemoveRequest
-	(*DirectoryRemoveResponse)(nil),       // 268: quorate.api.v1.DirectoryRemoveResponse
-	(*DirectoryGrantRequest)(nil),         // 269: quorate.api.v1.DirectoryGrantRequest
-	(*DirectoryLookupRequest)(nil),        // 270: quorate.api.v1.DirectoryLookupRequest
-	(*DirectoryLookupResponse)(nil),       // 271: quorate.api.v1.DirectoryLookupResponse
-	(*DirectoryCheckRequest)(nil),         // 272: quorate.api.v1.DirectoryCheckRequest
-	(*DirectoryCheckResponse)(nil),        // 273: quorate.api.v1.DirectoryCheckResponse
-	(*DirectoryCheckResult)(nil),          // 274: quorate.api.v1.DirectoryCheckResult
-	(*SignInPolicyShowRequest)(nil),       // 275: quorate.api.v1.SignInPolicyShowRequest
-	(*SignInPolicySetRequest)(nil),        // 276: quorate.api.v1.SignInPolicySetRequest
-	(*SignInPolicyInfo)(nil),              // 277: quorate.api.v1.SignInPolicyInfo
-	(*SessionListRequest)(nil),            // 278: quorate.api.v1.SessionListRequest
-	(*SessionListResponse)(nil),           // 279: quorate.api.v1.SessionListResponse
-	(*SessionInfo)(nil),                   // 280: quorate.api.v1.SessionInfo
-	(*SessionEndRequest)(nil),             // 281: quorate.api.v1.SessionEndRequest
-	(*SignInReportRequest)(nil),           // 282: quorate.api.v1.SignInReportRequest
-	(*SignInReportResponse)(nil),          // 283: quorate.api.v1.SignInReportResponse
-	(*ConsoleLoginRequest)(nil),           // 284: quorate.api.v1.ConsoleLoginRequest
-	(*ConsoleLoginResponse)(nil),          // 285: quorate.api.v1.ConsoleLoginResponse
-	(*ConsoleRedeemRequest)(nil),          // 286: quorate.api.v1.ConsoleRedeemRequest
-	(*ConsoleRedeemResponse)(nil),         // 287: quorate.api.v1.ConsoleRedeemResponse
-	(*ConsoleSignOutRequest)(nil),         // 288: quorate.api.v1.ConsoleSignOutRequest
-	(*ConsoleSignOutResponse)(nil),        // 289: quorate.api.v1.ConsoleSignOutResponse
-	(*ConfigListRequest)(nil),             // 290: quorate.api.v1.ConfigListRequest
-	(*ConfigListResponse)(nil),            // 291: quorate.api.v1.ConfigListResponse
-	(*AdministratorInfo)(nil),             // 292: quorate.api.v1.AdministratorInfo
-	(*ConfigRevokeRequest)(nil),           // 293: quorate.api.v1.ConfigRevokeRequest
-	(*ConfigRevokeResponse)(nil),          // 294: quorate.api.v1.ConfigRevokeResponse
-	(*CertifyRequest)(nil),                // 295: quorate.api.v1.CertifyRequest
-	(*CertifyResponse)(nil),               // 296: quorate.api.v1.CertifyResponse
-	(*SecretRequest)(nil),                 // 297: quorate.api.v1.SecretRequest
-	(*SecretResponse)(nil),                // 298: quorate.api.v1.SecretResponse
-	(*TrustShowRequest)(nil),              // 299: quorate.api.v1.TrustShowRequest
-	(*TrustInfo)(nil),                     // 300: quorate.api.v1.TrustInfo
-	(*AuthorityInfo)(nil),                 // 301: quorate.api.v1.AuthorityInfo
-	(*TrustNode)(nil),                     // 302: quorate.api.v1.TrustNode
-	(*TrustRotateRequest)(nil),            // 303: quorate.api.v1.TrustRotateRequest
-	(*NetworkSetRequest)(nil),             // 304: quorate.api.v1.NetworkSetRequest
-	(*NetworkSetResponse)(nil),            // 305: quorate.api.v1.NetworkSetResponse
-	(*ClusterInfo)(nil),                   // 306: quorate.api.v1.ClusterInfo
-	(*QuorumInfo)(nil),                    // 307: quorate.api.v1.QuorumInfo
-	(*Vote)(nil),                          // 308: quorate.api.v1.Vote
-	(*Witness)(nil),                       // 309: quorate.api.v1.Witness
-	(*NodeInfo)(nil),                      // 310: quorate.api.v1.NodeInfo
-	(*WatchdogInfo)(nil),                  // 311: quorate.api.v1.WatchdogInfo
-	(*DiskInfo)(nil),                      // 312: quorate.api.v1.DiskInfo
-	(*VolumeInfo)(nil),                    // 313: quorate.api.v1.VolumeInfo
-	(*VolumeUnmapInfo)(nil),               // 314: quorate.api.v1.VolumeUnmapInfo
-	(*VolumeOnNode)(nil),                  // 315: quorate.api.v1.VolumeOnNode
-	(*PauseCount)(nil),                    // 316: quorate.api.v1.PauseCount
-	(*GroupInfo)(nil),                     // 317: quorate.api.v1.GroupInfo
-	(*WatchInfo)(nil),                     // 318: quorate.api.v1.WatchInfo
-	(*WatchItem)(nil),                     // 319: quorate.api.v1.WatchItem
-	(*ResourceInfo)(nil),                  // 320: quorate.api.v1.ResourceInfo
-	(*GroupCreateRequest)(nil),            // 321: quorate.api.v1.GroupCreateRequest
-	(*GroupCreateResponse)(nil),           // 322: quorate.api.v1.GroupCreateResponse
-	(*GroupMoveRequest)(nil),              // 323: quorate.api.v1.GroupMoveRequest
-	(*GroupMoveResponse)(nil),             // 324: quorate.api.v1.GroupMoveResponse
-	(*ResourceSetRequest)(nil),            // 325: quorate.api.v1.ResourceSetRequest
-	(*Needs)(nil),                         // 326: quorate.api.v1.Needs
-	(*ResourceSetResponse)(nil),           // 327: quorate.api.v1.ResourceSetResponse
-	(*ResourceRemoveRequest)(nil),         // 328: quorate.api.v1.ResourceRemoveRequest
-	(*ResourceRemoveResponse)(nil),        // 329: quorate.api.v1.ResourceRemoveResponse
-	(*PolicyInfo)(nil),                    // 330: quorate.api.v1.PolicyInfo
-	(*PlacementSetRequest)(nil),           // 331: quorate.api.v1.PlacementSetRequest
-	(*PlacementShowRequest)(nil),          // 332: quorate.api.v1.PlacementShowRequest
-	(*PlacementInfo)(nil),                 // 333: quorate.api.v1.PlacementInfo
-	(*RoomInfo)(nil),                      // 334: quorate.api.v1.RoomInfo
-	(*ShortageInfo)(nil),                  // 335: quorate.api.v1.ShortageInfo
-	(*FailoverListRequest)(nil),           // 336: quorate.api.v1.FailoverListRequest
-	(*FailoverListResponse)(nil),          // 337: quorate.api.v1.FailoverListResponse
-	(*FailoverInfo)(nil),                  // 338: quorate.api.v1.FailoverInfo
-	(*FailoverProofInfo)(nil),             // 339: quorate.api.v1.FailoverProofInfo
-	(*FailoverGroupInfo)(nil),             // 340: quorate.api.v1.FailoverGroupInfo
-	(*FailoverPartInfo)(nil),              // 341: quorate.api.v1.FailoverPartInfo
-	(*RuleInfo)(nil),                      // 342: quorate.api.v1.RuleInfo
-	(*Profile)(nil),                       // 343: quorate.api.v1.Profile
-	(*QuorumSetRequest)(nil),              // 344: quorate.api.v1.QuorumSetRequest
-	(*QuorumForceRequest)(nil),            // 345: quorate.api.v1.QuorumForceRequest
-	(*QuorumForceResponse)(nil),           // 346: quorate.api.v1.QuorumForceResponse
-	(*QuorumSetResponse)(nil),             // 347: quorate.api.v1.QuorumSetResponse
-	(*DiskAddRequest)(nil),                // 348: quorate.api.v1.DiskAddRequest
-	(*DiskAddResponse)(nil),               // 349: quorate.api.v1.DiskAddResponse
-	(*CsvEnableRequest)(nil),              // 350: quorate.api.v1.CsvEnableRequest
-	(*CsvEnableResponse)(nil),             // 351: quorate.api.v1.CsvEnableResponse
-	(*CsvAddRequest)(nil),                 // 352: quorate.api.v1.CsvAddRequest
-	(*CsvAddResponse)(nil),                // 353: quorate.api.v1.CsvAddResponse
-	(*CsvCheckRequest)(nil),               // 354: quorate.api.v1.CsvCheckRequest
-	(*CsvCheckResponse)(nil),              // 355: quorate.api.v1.CsvCheckResponse
-	(*VolumeFinding)(nil),                 // 356: quorate.api.v1.VolumeFinding
-	(*CsvMaintenanceRequest)(nil),         // 357: quorate.api.v1.CsvMaintenanceRequest
-	(*CsvMaintenanceResponse)(nil),        // 358: quorate.api.v1.CsvMaintenanceResponse
-	(*CsvSetRequest)(nil),                 // 359: quorate.api.v1.CsvSetRequest
-	(*CsvSetResponse)(nil),                // 360: quorate.api.v1.CsvSetResponse
-	(*CsvUnmapRequest)(nil),               // 361: quorate.api.v1.CsvUnmapRequest
-	(*CsvUnmapResponse)(nil),              // 362: quorate.api.v1.CsvUnmapResponse
-	(*TestUnmapRequest)(nil),              // 363: quorate.api.v1.TestUnmapRequest
-	(*TestUnmapResponse)(nil),             // 364: quorate.api.v1.TestUnmapResponse
-	(*CsvRemoveRequest)(nil),              // 365: quorate.api.v1.CsvRemoveRequest
-	(*CsvRemoveResponse)(nil),             // 366: quorate.api.v1.CsvRemoveResponse
-	(*AnswerDirectoryRequest)(nil),        // 367: quorate.api.v1.AnswerDirectoryRequest
-	(*AnswerDirectoryResponse)(nil),       // 368: quorate.api.v1.AnswerDirectoryResponse
-	(*GrowVolumeRequest)(nil),             // 369: quorate.api.v1.GrowVolumeRequest
-	(*GrowVolumeResponse)(nil),            // 370: quorate.api.v1.GrowVolumeResponse
-	(*CsvTrafficRequest)(nil),             // 371: quorate.api.v1.CsvTrafficRequest
-	(*CsvTrafficResponse)(nil),            // 372: quorate.api.v1.CsvTrafficResponse
-	(*VolumeTraffic)(nil),                 // 373: quorate.api.v1.VolumeTraffic
-	(*CsvGrowRequest)(nil),                // 374: quorate.api.v1.CsvGrowRequest
-	(*CsvGrowResponse)(nil),               // 375: quorate.api.v1.CsvGrowResponse
-	(*CsvMoveRequest)(nil),                // 376: quorate.api.v1.CsvMoveRequest
-	(*CsvMoveResponse)(nil),               // 377: quorate.api.v1.CsvMoveResponse
-	(*VmCreateRequest)(nil),               // 378: quorate.api.v1.VmCreateRequest
-	(*CloudInit)(nil),                     // 379: quorate.api.v1.CloudInit
-	(*VmHardware)(nil),                    // 380: quorate.api.v1.VmHardware
-	(*VmCreateResponse)(nil),              // 381: quorate.api.v1.VmCreateResponse
-	(*VmImportRequest)(nil),               // 382: quorate.api.v1.VmImportRequest
-	(*ImportNetwork)(nil),                 // 383: quorate.api.v1.ImportNetwork
-	(*VmImportResponse)(nil),              // 384: quorate.api.v1.VmImportResponse
-	(*ImportedDisk)(nil),                  // 385: quorate.api.v1.ImportedDisk
-	(*ImportedCard)(nil),                  // 386: quorate.api.v1.ImportedCard
-	(*VmCreateProgressRequest)(nil),       // 387: quorate.api.v1.VmCreateProgressRequest
-	(*VmCreateProgressResponse)(nil),      // 388: quorate.api.v1.VmCreateProgressResponse
-	(*VmAddRequest)(nil),                  // 389: quorate.api.v1.VmAddRequest
-	(*VmAddResponse)(nil),                 // 390: quorate.api.v1.VmAddResponse
-	(*VmRemoveRequest)(nil),               // 391: quorate.api.v1.VmRemoveRequest
-	(*VmRemoveResponse)(nil),              // 392: quorate.api.v1.VmRemoveResponse
-	(*VmDeleteRequest)(nil),               // 393: quorate.api.v1.VmDeleteRequest
-	(*VmDeleteResponse)(nil),              // 394: quorate.api.v1.VmDeleteResponse
-	(*VmCloneRequest)(nil),                // 395: quorate.api.v1.VmCloneRequest
-	(*VmCloneResponse)(nil),               // 396: quorate.api.v1.VmCloneResponse
-	(*VmTemplateRequest)(nil),             // 397: quorate.api.v1.VmTemplateRequest
-	(*VmTemplateResponse)(nil),            // 398: quorate.api.v1.VmTemplateResponse
-	(*VmRenameRequest)(nil),               // 399: quorate.api.v1.VmRenameRequest
-	(*VmRenameResponse)(nil),              // 400: quorate.api.v1.VmRenameResponse
-	(*StartPlace)(nil),                    // 401: quorate.api.v1.StartPlace
-	(*VmStartRequest)(nil),                // 402: quorate.api.v1.VmStartRequest
-	(*VmStartResponse)(nil),               // 403: quorate.api.v1.VmStartResponse
-	(*VmControlRequest)(nil),              // 404: quorate.api.v1.VmControlRequest
-	(*VmControlResponse)(nil),             // 405: quorate.api.v1.VmControlResponse
-	(*GuestDetails)(nil),                  // 406: quorate.api.v1.GuestDetails
-	(*VmStopRequest)(nil),                 // 407: quorate.api.v1.VmStopRequest
-	(*VmStopResponse)(nil),                // 408: quorate.api.v1.VmStopResponse
-	(*VmSaveRequest)(nil),                 // 409: quorate.api.v1.VmSaveRequest
-	(*VmSaveResponse)(nil),                // 410: quorate.api.v1.VmSaveResponse
-	(*PeerInfo)(nil),                      // 411: quorate.api.v1.PeerInfo
-	(*PeerEnrollRequest)(nil),             // 412: quorate.api.v1.PeerEnrollRequest
-	(*PeerEnrollResponse)(nil),            // 413: quorate.api.v1.PeerEnrollResponse
-	(*PeerAddRequest)(nil),                // 414: quorate.api.v1.PeerAddRequest
-	(*PeerSetRequest)(nil),                // 415: quorate.api.v1.PeerSetRequest
-	(*PeerRequest)(nil),                   // 416: quorate.api.v1.PeerRequest
-	(*ReplicaInfo)(nil),                   // 417: quorate.api.v1.ReplicaInfo
-	(*ReplicaListRequest)(nil),            // 418: quorate.api.v1.ReplicaListRequest
-	(*ReplicaListResponse)(nil),           // 419: quorate.api.v1.ReplicaListResponse
-	(*ReplicaRequest)(nil),                // 420: quorate.api.v1.ReplicaRequest
-	(*ReplicaPointInfo)(nil),              // 421: quorate.api.v1.ReplicaPointInfo
-	(*ReplicaPointsResponse)(nil),         // 422: quorate.api.v1.ReplicaPointsResponse
-	(*ReplicaEnableRequest)(nil),          // 423: quorate.api.v1.ReplicaEnableRequest
-	(*ReplicaFailoverRequest)(nil),        // 424: quorate.api.v1.ReplicaFailoverRequest
-	(*ReplicaTestRequest)(nil),            // 425: quorate.api.v1.ReplicaTestRequest
-	(*ReplicaUpdate)(nil),                 // 426: quorate.api.v1.ReplicaUpdate
-	(*CheckpointInfo)(nil),                // 427: quorate.api.v1.CheckpointInfo
-	(*CheckpointListRequest)(nil),         // 428: quorate.api.v1.CheckpointListRequest
-	(*CheckpointListResponse)(nil),        // 429: quorate.api.v1.CheckpointListResponse
-	(*CheckpointCreateRequest)(nil),       // 430: quorate.api.v1.CheckpointCreateRequest
-	(*CheckpointRevertRequest)(nil),       // 431: quorate.api.v1.CheckpointRevertRequest
-	(*CheckpointRevertResponse)(nil),      // 432: quorate.api.v1.CheckpointRevertResponse
-	(*CheckpointDeleteRequest)(nil),       // 433: quorate.api.v1.CheckpointDeleteRequest
-	(*CheckpointDeleteResponse)(nil),      // 434: quorate.api.v1.CheckpointDeleteResponse
-	(*VmDiscardStateRequest)(nil),         // 435: quorate.api.v1.VmDiscardStateRequest
-	(*VmDiscardStateResponse)(nil),        // 436: quorate.api.v1.VmDiscardStateResponse
-	(*VmMoveRequest)(nil),                 // 437: quorate.api.v1.VmMoveRequest
-	(*VmMoveResponse)(nil),                // 438: quorate.api.v1.VmMoveResponse
-	(*VmMediumRequest)(nil),               // 439: quorate.api.v1.VmMediumRequest
-	(*VmMediumResponse)(nil),              // 440: quorate.api.v1.VmMediumResponse
-	(*VmChangeRequest)(nil),               // 441: quorate.api.v1.VmChangeRequest
-	(*VmSet)(nil),                         // 442: quorate.api.v1.VmSet
-	(*VmSetHardware)(nil),                 // 443: quorate.api.v1.VmSetHardware
-	(*SecureBootCertificates)(nil),        // 444: quorate.api.v1.SecureBootCertificates
-	(*VmTags)(nil),                        // 445: quorate.api.v1.VmTags
-	(*VmDiskAdd)(nil),                     // 446: quorate.api.v1.VmDiskAdd
-	(*VmDiskSet)(nil),                     // 447: quorate.api.v1.VmDiskSet
-	(*VmDiskGrow)(nil),                    // 448: quorate.api.v1.VmDiskGrow
-	(*VmDiskRemove)(nil),                  // 449: quorate.api.v1.VmDiskRemove
-	(*VmCardAdd)(nil),                     // 450: quorate.api.v1.VmCardAdd
-	(*VmCardSet)(nil),                     // 451: quorate.api.v1.VmCardSet
-	(*VmCardRemove)(nil),                  // 452: quorate.api.v1.VmCardRemove
-	(*VmChangeResponse)(nil),              // 453: quorate.api.v1.VmChangeResponse
-	(*VmDifference)(nil),                  // 454: quorate.api.v1.VmDifference
-	(*VmDiskInfo)(nil),                    // 455: quorate.api.v1.VmDiskInfo
-	(*VmCardInfo)(nil),                    // 456: quorate.api.v1.VmCardInfo
-	(*MediumInfo)(nil),                    // 457: quorate.api.v1.MediumInfo
-	(*MediaAddRequest)(nil),               // 458: quorate.api.v1.MediaAddRequest
-	(*MediumStart)(nil),                   // 459: quorate.api.v1.MediumStart
-	(*MediumEnd)(nil),                     // 460: quorate.api.v1.MediumEnd
-	(*MediaAddResponse)(nil),              // 461: quorate.api.v1.MediaAddResponse
-	(*UploadInfo)(nil),                    // 462: quorate.api.v1.UploadInfo
-	(*UploadWriteRequest)(nil),            // 463: quorate.api.v1.UploadWriteRequest
-	(*UploadFinishRequest)(nil),           // 464: quorate.api.v1.UploadFinishRequest
-	(*UploadListRequest)(nil),             // 465: quorate.api.v1.UploadListRequest
-	(*UploadListResponse)(nil),            // 466: quorate.api.v1.UploadListResponse
-	(*UploadCancelRequest)(nil),           // 467: quorate.api.v1.UploadCancelRequest
-	(*UploadCancelResponse)(nil),          // 468: quorate.api.v1.UploadCancelResponse
-	(*MediaListRequest)(nil),              // 469: quorate.api.v1.MediaListRequest
-	(*MediaListResponse)(nil),             // 470: quorate.api.v1.MediaListResponse
-	(*MediaRemoveRequest)(nil),            // 471: quorate.api.v1.MediaRemoveRequest
-	(*MediaRemoveResponse)(nil),           // 472: quorate.api.v1.MediaRemoveResponse
-	(*VmScreenshotRequest)(nil),           // 473: quorate.api.v1.VmScreenshotRequest
-	(*VmScreenshotResponse)(nil),          // 474: quorate.api.v1.VmScreenshotResponse
-	(*VmSendKeysRequest)(nil),             // 475: quorate.api.v1.VmSendKeysRequest
-	(*VmSendKeysResponse)(nil),            // 476: quorate.api.v1.VmSendKeysResponse
-	(*VmShowRequest)(nil),                 // 477: quorate.api.v1.VmShowRequest
-	(*VmShowResponse)(nil),                // 478: quorate.api.v1.VmShowResponse
-	(*Chunk)(nil),                         // 479: quorate.api.v1.Chunk
-	(*QuickMigrateRequest)(nil),           // 480: quorate.api.v1.QuickMigrateRequest
-	(*LiveMigrateRequest)(nil),            // 481: quorate.api.v1.LiveMigrateRequest
-	(*MigrationOptions)(nil),              // 482: quorate.api.v1.MigrationOptions
-	(*MigrationFactsRequest)(nil),         // 483: quorate.api.v1.MigrationFactsRequest
-	(*MigrationFactsResponse)(nil),        // 484: quorate.api.v1.MigrationFactsResponse
-	(*CpuVerdict)(nil),                    // 485: quorate.api.v1.CpuVerdict
-	(*MigrationCheckRequest)(nil),         // 486: quorate.api.v1.MigrationCheckRequest
-	(*MigrationCheckResponse)(nil),        // 487: quorate.api.v1.MigrationCheckResponse
-	(*MigrationFinding)(nil),              // 488: quorate.api.v1.MigrationFinding
-	(*MigrationListRequest)(nil),          // 489: quorate.api.v1.MigrationListRequest
-	(*MigrationListResponse)(nil),         // 490: quorate.api.v1.MigrationListResponse
-	(*MigrationCancelRequest)(nil),        // 491: quorate.api.v1.MigrationCancelRequest
-	(*MigrationCancelResponse)(nil),       // 492: quorate.api.v1.MigrationCancelResponse
-	(*MigrationSettings)(nil),             // 493: quorate.api.v1.MigrationSettings
-	(*MigrationSetRequest)(nil),           // 494: quorate.api.v1.MigrationSetRequest
-	(*MigrationSetResponse)(nil),          // 495: quorate.api.v1.MigrationSetResponse
-	(*MigrationUpdate)(nil),               // 496: quorate.api.v1.MigrationUpdate
-	(*EventAddRequest)(nil),               // 497: quorate.api.v1.EventAddRequest
-	(*EventAddResponse)(nil),              // 498: quorate.api.v1.EventAddResponse
-	(*LogCollectRequest)(nil),             // 499: quorate.api.v1.LogCollectRequest
-	(*LogPiece)(nil),                      // 500: quorate.api.v1.LogPiece
-	(*EventsRequest)(nil),                 // 501: quorate.api.v1.EventsRequest
-	(*Event)(nil),                         // 502: quorate.api.v1.Event
-	(*CheckpointRevertCheckResponse)(nil), // 503: quorate.api.v1.CheckpointRevertCheckResponse
-	(*TrashEntry)(nil),                    // 504: quorate.api.v1.TrashEntry
-	(*TrashListRequest)(nil),              // 505: quorate.api.v1.TrashListRequest
-	(*TrashListResponse)(nil),             // 506: quorate.api.v1.TrashListResponse
-	(*TrashRestoreRequest)(nil),           // 507: quorate.api.v1.TrashRestoreRequest
-	(*TrashRestoreResponse)(nil),          // 508: quorate.api.v1.TrashRestoreResponse
-	(*TrashEmptyRequest)(nil),             // 509: quorate.api.v1.TrashEmptyRequest
-	(*TrashEmptyResponse)(nil),            // 510: quorate.api.v1.TrashEmptyResponse
-	(*TrashSetRequest)(nil),               // 511: quorate.api.v1.TrashSetRequest
-	(*TrashSetResponse)(nil),              // 512: quorate.api.v1.TrashSetResponse
-	nil,                                   // 513: quorate.api.v1.NodeDescription.DisksEntry
-	nil,                                   // 514: quorate.api.v1.ProbedInterface.DivertedEntry
-	nil,                                   // 515: quorate.api.v1.LoadResponse.MachinesEntry
-	nil,                                   // 516: quorate.api.v1.LoadResponse.TrafficEntry
-	nil,                                   // 517: quorate.api.v1.FenceInfo.OptionsEntry
-	nil,                                   // 518: quorate.api.v1.FenceSetRequest.OptionsEntry
-	nil,                                   // 519: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	nil,                                   // 520: quorate.api.v1.SignInReportRequest.UsedStepsEntry
-	nil,                                   // 521: quorate.api.v1.ResourceInfo.SettingsEntry
-	nil,                                   // 522: quorate.api.v1.ResourceSetRequest.SettingsEntry
-	nil,                                   // 523: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	nil,                                   // 524: quorate.api.v1.MigrationFactsResponse.FilesEntry
-	(*messagepb.Message)(nil),             // 525: quorate.Message
-	(*descriptorpb.MessageOptions)(nil),   // 526: google.protobuf.MessageOptions
+	(*ProblemAcknowledgeRequest)(nil),     // 7: quorate.api.v1.ProblemAcknowledgeRequest
+	(*ProblemUnacknowledgeRequest)(nil),   // 8: quorate.api.v1.ProblemUnacknowledgeRequest
+	(*ProblemUnacknowledgeResponse)(nil),  // 9: quorate.api.v1.ProblemUnacknowledgeResponse
+	(*QuotaInfo)(nil),                     // 10: quorate.api.v1.QuotaInfo
+	(*QuotaListRequest)(nil),              // 11: quorate.api.v1.QuotaListRequest
+	(*QuotaListResponse)(nil),             // 12: quorate.api.v1.QuotaListResponse
+	(*QuotaSetRequest)(nil),               // 13: quorate.api.v1.QuotaSetRequest
+	(*QuotaRemoveRequest)(nil),            // 14: quorate.api.v1.QuotaRemoveRequest
+	(*QuotaRemoveResponse)(nil),           // 15: quorate.api.v1.QuotaRemoveResponse
+	(*QuorumLost)(nil),                    // 16: quorate.api.v1.QuorumLost
+	(*ChallengeRequest)(nil),              // 17: quorate.api.v1.ChallengeRequest
+	(*ChallengeResponse)(nil),             // 18: quorate.api.v1.ChallengeResponse
+	(*OpenRequest)(nil),                   // 19: quorate.api.v1.OpenRequest
+	(*OpenResponse)(nil),                  // 20: quorate.api.v1.OpenResponse
+	(*Address)(nil),                       // 21: quorate.api.v1.Address
+	(*DescribeRequest)(nil),               // 22: quorate.api.v1.DescribeRequest
+	(*NodeDescription)(nil),               // 23: quorate.api.v1.NodeDescription
+	(*FuseLimits)(nil),                    // 24: quorate.api.v1.FuseLimits
+	(*Bridges)(nil),                       // 25: quorate.api.v1.Bridges
+	(*Bridge)(nil),                        // 26: quorate.api.v1.Bridge
+	(*CpuModel)(nil),                      // 27: quorate.api.v1.CpuModel
+	(*EnrollRequest)(nil),                 // 28: quorate.api.v1.EnrollRequest
+	(*EnrollResponse)(nil),                // 29: quorate.api.v1.EnrollResponse
+	(*JoinRequest)(nil),                   // 30: quorate.api.v1.JoinRequest
+	(*Peer)(nil),                          // 31: quorate.api.v1.Peer
+	(*JoinResponse)(nil),                  // 32: quorate.api.v1.JoinResponse
+	(*Chap)(nil),                          // 33: quorate.api.v1.Chap
+	(*SanDiscoverRequest)(nil),            // 34: quorate.api.v1.SanDiscoverRequest
+	(*SanDiscoverResponse)(nil),           // 35: quorate.api.v1.SanDiscoverResponse
+	(*SanTarget)(nil),                     // 36: quorate.api.v1.SanTarget
+	(*Lun)(nil),                           // 37: quorate.api.v1.Lun
+	(*SanLoginRequest)(nil),               // 38: quorate.api.v1.SanLoginRequest
+	(*SanLoginResponse)(nil),              // 39: quorate.api.v1.SanLoginResponse
+	(*SanListRequest)(nil),                // 40: quorate.api.v1.SanListRequest
+	(*SanListResponse)(nil),               // 41: quorate.api.v1.SanListResponse
+	(*ProbeLunRequest)(nil),               // 42: quorate.api.v1.ProbeLunRequest
+	(*ProbeLunResponse)(nil),              // 43: quorate.api.v1.ProbeLunResponse
+	(*ProbeShareRequest)(nil),             // 44: quorate.api.v1.ProbeShareRequest
+	(*ProbeShareResponse)(nil),            // 45: quorate.api.v1.ProbeShareResponse
+	(*ProbeUnitRequest)(nil),              // 46: quorate.api.v1.ProbeUnitRequest
+	(*ProbeUnitResponse)(nil),             // 47: quorate.api.v1.ProbeUnitResponse
+	(*StandingRequest)(nil),               // 48: quorate.api.v1.StandingRequest
+	(*StandingResponse)(nil),              // 49: quorate.api.v1.StandingResponse
+	(*ReachRequest)(nil),                  // 50: quorate.api.v1.ReachRequest
+	(*ReachResponse)(nil),                 // 51: quorate.api.v1.ReachResponse
+	(*Reached)(nil),                       // 52: quorate.api.v1.Reached
+	(*SurveyRequest)(nil),                 // 53: quorate.api.v1.SurveyRequest
+	(*SurveyResponse)(nil),                // 54: quorate.api.v1.SurveyResponse
+	(*QemuBuild)(nil),                     // 55: quorate.api.v1.QemuBuild
+	(*SurveyedBridge)(nil),                // 56: quorate.api.v1.SurveyedBridge
+	(*ProbeVlansRequest)(nil),             // 57: quorate.api.v1.ProbeVlansRequest
+	(*ProbeVlansResponse)(nil),            // 58: quorate.api.v1.ProbeVlansResponse
+	(*ProbedInterface)(nil),               // 59: quorate.api.v1.ProbedInterface
+	(*ReceivedProbes)(nil),                // 60: quorate.api.v1.ReceivedProbes
+	(*TimeSource)(nil),                    // 61: quorate.api.v1.TimeSource
+	(*ResolvedHost)(nil),                  // 62: quorate.api.v1.ResolvedHost
+	(*Program)(nil),                       // 63: quorate.api.v1.Program
+	(*MigrationsRequest)(nil),             // 64: quorate.api.v1.MigrationsRequest
+	(*MigrationsResponse)(nil),            // 65: quorate.api.v1.MigrationsResponse
+	(*StorageProgressRequest)(nil),        // 66: quorate.api.v1.StorageProgressRequest
+	(*StorageProgressResponse)(nil),       // 67: quorate.api.v1.StorageProgressResponse
+	(*VmMoveStorageRequest)(nil),          // 68: quorate.api.v1.VmMoveStorageRequest
+	(*StorageUpdate)(nil),                 // 69: quorate.api.v1.StorageUpdate
+	(*Progress)(nil),                      // 70: quorate.api.v1.Progress
+	(*VersionRequest)(nil),                // 71: quorate.api.v1.VersionRequest
+	(*VersionResponse)(nil),               // 72: quorate.api.v1.VersionResponse
+	(*ValidateRequest)(nil),               // 73: quorate.api.v1.ValidateRequest
+	(*ValidateUpdate)(nil),                // 74: quorate.api.v1.ValidateUpdate
+	(*Check)(nil),                         // 75: quorate.api.v1.Check
+	(*Report)(nil),                        // 76: quorate.api.v1.Report
+	(*CreateRequest)(nil),                 // 77: quorate.api.v1.CreateRequest
+	(*NodeAddRequest)(nil),                // 78: quorate.api.v1.NodeAddRequest
+	(*NodeSetRequest)(nil),                // 79: quorate.api.v1.NodeSetRequest
+	(*ClassList)(nil),                     // 80: quorate.api.v1.ClassList
+	(*LoadRequest)(nil),                   // 81: quorate.api.v1.LoadRequest
+	(*LoadResponse)(nil),                  // 82: quorate.api.v1.LoadResponse
+	(*VmTraffic)(nil),                     // 83: quorate.api.v1.VmTraffic
+	(*VmUsageRequest)(nil),                // 84: quorate.api.v1.VmUsageRequest
+	(*VmUsageResponse)(nil),               // 85: quorate.api.v1.VmUsageResponse
+	(*VmUsageInfo)(nil),                   // 86: quorate.api.v1.VmUsageInfo
+	(*VmInventoryRequest)(nil),            // 87: quorate.api.v1.VmInventoryRequest
+	(*VmInventoryResponse)(nil),           // 88: quorate.api.v1.VmInventoryResponse
+	(*VmInventoryEntry)(nil),              // 89: quorate.api.v1.VmInventoryEntry
+	(*Use)(nil),                           // 90: quorate.api.v1.Use
+	(*UpdateRunRequest)(nil),              // 91: quorate.api.v1.UpdateRunRequest
+	(*UpdateShowRequest)(nil),             // 92: quorate.api.v1.UpdateShowRequest
+	(*UpdateCancelRequest)(nil),           // 93: quorate.api.v1.UpdateCancelRequest
+	(*UpdateInfo)(nil),                    // 94: quorate.api.v1.UpdateInfo
+	(*UpdateNodeInfo)(nil),                // 95: quorate.api.v1.UpdateNodeInfo
+	(*BalanceShowRequest)(nil),            // 96: quorate.api.v1.BalanceShowRequest
+	(*BalanceSetRequest)(nil),             // 97: quorate.api.v1.BalanceSetRequest
+	(*BalanceInfo)(nil),                   // 98: quorate.api.v1.BalanceInfo
+	(*NodeLoad)(nil),                      // 99: quorate.api.v1.NodeLoad
+	(*BalanceRunRequest)(nil),             // 100: quorate.api.v1.BalanceRunRequest
+	(*BalanceRunResponse)(nil),            // 101: quorate.api.v1.BalanceRunResponse
+	(*BalanceMove)(nil),                   // 102: quorate.api.v1.BalanceMove
+	(*BalanceTestRequest)(nil),            // 103: quorate.api.v1.BalanceTestRequest
+	(*BalanceTestResponse)(nil),           // 104: quorate.api.v1.BalanceTestResponse
+	(*NodeSetResponse)(nil),               // 105: quorate.api.v1.NodeSetResponse
+	(*NodeRemoveRequest)(nil),             // 106: quorate.api.v1.NodeRemoveRequest
+	(*NodeRemoveResponse)(nil),            // 107: quorate.api.v1.NodeRemoveResponse
+	(*NodeDrainRequest)(nil),              // 108: quorate.api.v1.NodeDrainRequest
+	(*NodeDrainResponse)(nil),             // 109: quorate.api.v1.NodeDrainResponse
+	(*DrainItem)(nil),                     // 110: quorate.api.v1.DrainItem
+	(*DrainInfo)(nil),                     // 111: quorate.api.v1.DrainInfo
+	(*NodeResumeRequest)(nil),             // 112: quorate.api.v1.NodeResumeRequest
+	(*NodeResumeResponse)(nil),            // 113: quorate.api.v1.NodeResumeResponse
+	(*FenceInfo)(nil),                     // 114: quorate.api.v1.FenceInfo
+	(*FenceListRequest)(nil),              // 115: quorate.api.v1.FenceListRequest
+	(*FenceListResponse)(nil),             // 116: quorate.api.v1.FenceListResponse
+	(*FenceSetRequest)(nil),               // 117: quorate.api.v1.FenceSetRequest
+	(*FenceTestRequest)(nil),              // 118: quorate.api.v1.FenceTestRequest
+	(*FenceTestResponse)(nil),             // 119: quorate.api.v1.FenceTestResponse
+	(*PowerState)(nil),                    // 120: quorate.api.v1.PowerState
+	(*NotifyInfo)(nil),                    // 121: quorate.api.v1.NotifyInfo
+	(*NotifyListRequest)(nil),             // 122: quorate.api.v1.NotifyListRequest
+	(*NotifyListResponse)(nil),            // 123: quorate.api.v1.NotifyListResponse
+	(*NotifyAddRequest)(nil),              // 124: quorate.api.v1.NotifyAddRequest
+	(*NotifyRemoveRequest)(nil),           // 125: quorate.api.v1.NotifyRemoveRequest
+	(*NotifyRemoveResponse)(nil),          // 126: quorate.api.v1.NotifyRemoveResponse
+	(*NotifyTestRequest)(nil),             // 127: quorate.api.v1.NotifyTestRequest
+	(*NotifyTestResponse)(nil),            // 128: quorate.api.v1.NotifyTestResponse
+	(*SentTest)(nil),                      // 129: quorate.api.v1.SentTest
+	(*SendTestRequest)(nil),               // 130: quorate.api.v1.SendTestRequest
+	(*SendTestResponse)(nil),              // 131: quorate.api.v1.SendTestResponse
+	(*BackupTargetInfo)(nil),              // 132: quorate.api.v1.BackupTargetInfo
+	(*BackupArchive)(nil),                 // 133: quorate.api.v1.BackupArchive
+	(*BackupTargetSettings)(nil),          // 134: quorate.api.v1.BackupTargetSettings
+	(*BackupTargetListRequest)(nil),       // 135: quorate.api.v1.BackupTargetListRequest
+	(*BackupTargetListResponse)(nil),      // 136: quorate.api.v1.BackupTargetListResponse
+	(*BackupTargetAddRequest)(nil),        // 137: quorate.api.v1.BackupTargetAddRequest
+	(*BackupTargetSetRequest)(nil),        // 138: quorate.api.v1.BackupTargetSetRequest
+	(*BackupTargetRemoveRequest)(nil),     // 139: quorate.api.v1.BackupTargetRemoveRequest
+	(*BackupTargetRemoveResponse)(nil),    // 140: quorate.api.v1.BackupTargetRemoveResponse
+	(*BackupReachRequest)(nil),            // 141: quorate.api.v1.BackupReachRequest
+	(*BackupReachResponse)(nil),           // 142: quorate.api.v1.BackupReachResponse
+	(*BackupScheduleInfo)(nil),            // 143: quorate.api.v1.BackupScheduleInfo
+	(*BackupScheduleListRequest)(nil),     // 144: quorate.api.v1.BackupScheduleListRequest
+	(*BackupScheduleListResponse)(nil),    // 145: quorate.api.v1.BackupScheduleListResponse
+	(*BackupScheduleSetRequest)(nil),      // 146: quorate.api.v1.BackupScheduleSetRequest
+	(*BackupReportRequest)(nil),           // 147: quorate.api.v1.BackupReportRequest
+	(*BackupReportSetRequest)(nil),        // 148: quorate.api.v1.BackupReportSetRequest
+	(*BackupReportResponse)(nil),          // 149: quorate.api.v1.BackupReportResponse
+	(*BackupScheduleRemoveRequest)(nil),   // 150: quorate.api.v1.BackupScheduleRemoveRequest
+	(*BackupScheduleRemoveResponse)(nil),  // 151: quorate.api.v1.BackupScheduleRemoveResponse
+	(*BackupStanding)(nil),                // 152: quorate.api.v1.BackupStanding
+	(*BackupStatusRequest)(nil),           // 153: quorate.api.v1.BackupStatusRequest
+	(*BackupStatusResponse)(nil),          // 154: quorate.api.v1.BackupStatusResponse
+	(*BackupJobInfo)(nil),                 // 155: quorate.api.v1.BackupJobInfo
+	(*TaskListRequest)(nil),               // 156: quorate.api.v1.TaskListRequest
+	(*TaskListResponse)(nil),              // 157: quorate.api.v1.TaskListResponse
+	(*TaskRequest)(nil),                   // 158: quorate.api.v1.TaskRequest
+	(*TaskInfo)(nil),                      // 159: quorate.api.v1.TaskInfo
+	(*BackupRunRequest)(nil),              // 160: quorate.api.v1.BackupRunRequest
+	(*BackupJobsRequest)(nil),             // 161: quorate.api.v1.BackupJobsRequest
+	(*BackupJobsResponse)(nil),            // 162: quorate.api.v1.BackupJobsResponse
+	(*BackupCancelRequest)(nil),           // 163: quorate.api.v1.BackupCancelRequest
+	(*BackupCancelResponse)(nil),          // 164: quorate.api.v1.BackupCancelResponse
+	(*BackupProgressRequest)(nil),         // 165: quorate.api.v1.BackupProgressRequest
+	(*BackupProgressResponse)(nil),        // 166: quorate.api.v1.BackupProgressResponse
+	(*BackupPointInfo)(nil),               // 167: quorate.api.v1.BackupPointInfo
+	(*BackupDiskInfo)(nil),                // 168: quorate.api.v1.BackupDiskInfo
+	(*BackupListRequest)(nil),             // 169: quorate.api.v1.BackupListRequest
+	(*BackupListResponse)(nil),            // 170: quorate.api.v1.BackupListResponse
+	(*BackupChoice)(nil),                  // 171: quorate.api.v1.BackupChoice
+	(*BackupShowRequest)(nil),             // 172: quorate.api.v1.BackupShowRequest
+	(*BackupFetchRequest)(nil),            // 173: quorate.api.v1.BackupFetchRequest
+	(*BackupFetchResponse)(nil),           // 174: quorate.api.v1.BackupFetchResponse
+	(*BackupRemoveRequest)(nil),           // 175: quorate.api.v1.BackupRemoveRequest
+	(*BackupVerifyRequest)(nil),           // 176: quorate.api.v1.BackupVerifyRequest
+	(*BackupRestoreRequest)(nil),          // 177: quorate.api.v1.BackupRestoreRequest
+	(*BackupAttachRequest)(nil),           // 178: quorate.api.v1.BackupAttachRequest
+	(*BackupAttachResponse)(nil),          // 179: quorate.api.v1.BackupAttachResponse
+	(*ImportReadRequest)(nil),             // 180: quorate.api.v1.ImportReadRequest
+	(*ImportReadResponse)(nil),            // 181: quorate.api.v1.ImportReadResponse
+	(*EarlyStart)(nil),                    // 182: quorate.api.v1.EarlyStart
+	(*BackupUnlockRequest)(nil),           // 183: quorate.api.v1.BackupUnlockRequest
+	(*BackupUnlockResponse)(nil),          // 184: quorate.api.v1.BackupUnlockResponse
+	(*BackupUpdate)(nil),                  // 185: quorate.api.v1.BackupUpdate
+	(*FenceNowRequest)(nil),               // 186: quorate.api.v1.FenceNowRequest
+	(*FenceNowResponse)(nil),              // 187: quorate.api.v1.FenceNowResponse
+	(*TestPowerRequest)(nil),              // 188: quorate.api.v1.TestPowerRequest
+	(*TestPowerResponse)(nil),             // 189: quorate.api.v1.TestPowerResponse
+	(*QuarantineClearRequest)(nil),        // 190: quorate.api.v1.QuarantineClearRequest
+	(*QuarantineClearResponse)(nil),       // 191: quorate.api.v1.QuarantineClearResponse
+	(*ShutdownRequest)(nil),               // 192: quorate.api.v1.ShutdownRequest
+	(*ShutdownResponse)(nil),              // 193: quorate.api.v1.ShutdownResponse
+	(*ShutdownCancelRequest)(nil),         // 194: quorate.api.v1.ShutdownCancelRequest
+	(*ShutdownCancelResponse)(nil),        // 195: quorate.api.v1.ShutdownCancelResponse
+	(*ShutdownInfo)(nil),                  // 196: quorate.api.v1.ShutdownInfo
+	(*ShutdownPlanRequest)(nil),           // 197: quorate.api.v1.ShutdownPlanRequest
+	(*ShutdownPlanResponse)(nil),          // 198: quorate.api.v1.ShutdownPlanResponse
+	(*ShutdownWave)(nil),                  // 199: quorate.api.v1.ShutdownWave
+	(*DisarmRequest)(nil),                 // 200: quorate.api.v1.DisarmRequest
+	(*DisarmResponse)(nil),                // 201: quorate.api.v1.DisarmResponse
+	(*DisarmInfo)(nil),                    // 202: quorate.api.v1.DisarmInfo
+	(*ArmRequest)(nil),                    // 203: quorate.api.v1.ArmRequest
+	(*ArmResponse)(nil),                   // 204: quorate.api.v1.ArmResponse
+	(*StatusRequest)(nil),                 // 205: quorate.api.v1.StatusRequest
+	(*StatusResponse)(nil),                // 206: quorate.api.v1.StatusResponse
+	(*PromiseInfo)(nil),                   // 207: quorate.api.v1.PromiseInfo
+	(*NoticeInfo)(nil),                    // 208: quorate.api.v1.NoticeInfo
+	(*FindingInfo)(nil),                   // 209: quorate.api.v1.FindingInfo
+	(*AcknowledgementInfo)(nil),           // 210: quorate.api.v1.AcknowledgementInfo
+	(*SanPathInfo)(nil),                   // 211: quorate.api.v1.SanPathInfo
+	(*ProblemInfo)(nil),                   // 212: quorate.api.v1.ProblemInfo
+	(*GroupSetRequest)(nil),               // 213: quorate.api.v1.GroupSetRequest
+	(*GroupNames)(nil),                    // 214: quorate.api.v1.GroupNames
+	(*NodeNames)(nil),                     // 215: quorate.api.v1.NodeNames
+	(*GroupSetResponse)(nil),              // 216: quorate.api.v1.GroupSetResponse
+	(*RuleSetRequest)(nil),                // 217: quorate.api.v1.RuleSetRequest
+	(*RuleSetResponse)(nil),               // 218: quorate.api.v1.RuleSetResponse
+	(*RuleRemoveRequest)(nil),             // 219: quorate.api.v1.RuleRemoveRequest
+	(*RuleRemoveResponse)(nil),            // 220: quorate.api.v1.RuleRemoveResponse
+	(*ExplainRequest)(nil),                // 221: quorate.api.v1.ExplainRequest
+	(*ExplainResponse)(nil),               // 222: quorate.api.v1.ExplainResponse
+	(*NodeVerdict)(nil),                   // 223: quorate.api.v1.NodeVerdict
+	(*PlanRequest)(nil),                   // 224: quorate.api.v1.PlanRequest
+	(*PlanResponse)(nil),                  // 225: quorate.api.v1.PlanResponse
+	(*PlanItem)(nil),                      // 226: quorate.api.v1.PlanItem
+	(*VirtualNetworkInfo)(nil),            // 227: quorate.api.v1.VirtualNetworkInfo
+	(*VirtualNetworkNode)(nil),            // 228: quorate.api.v1.VirtualNetworkNode
+	(*VirtualNetworkSetRequest)(nil),      // 229: quorate.api.v1.VirtualNetworkSetRequest
+	(*VirtualNetworkSetResponse)(nil),     // 230: quorate.api.v1.VirtualNetworkSetResponse
+	(*VirtualNetworkRemoveRequest)(nil),   // 231: quorate.api.v1.VirtualNetworkRemoveRequest
+	(*VirtualNetworkRemoveResponse)(nil),  // 232: quorate.api.v1.VirtualNetworkRemoveResponse
+	(*NetworkInfo)(nil),                   // 233: quorate.api.v1.NetworkInfo
+	(*NetworkAddress)(nil),                // 234: quorate.api.v1.NetworkAddress
+	(*ClusterSetRequest)(nil),             // 235: quorate.api.v1.ClusterSetRequest
+	(*ClusterSetResponse)(nil),            // 236: quorate.api.v1.ClusterSetResponse
+	(*ClusterCpuRequest)(nil),             // 237: quorate.api.v1.ClusterCpuRequest
+	(*ClusterCpuSetRequest)(nil),          // 238: quorate.api.v1.ClusterCpuSetRequest
+	(*ClusterCpuResponse)(nil),            // 239: quorate.api.v1.ClusterCpuResponse
+	(*CpuNode)(nil),                       // 240: quorate.api.v1.CpuNode
+	(*CpuMachine)(nil),                    // 241: quorate.api.v1.CpuMachine
+	(*ClusterUpgradeRequest)(nil),         // 242: quorate.api.v1.ClusterUpgradeRequest
+	(*ClusterUpgradeResponse)(nil),        // 243: quorate.api.v1.ClusterUpgradeResponse
+	(*ClusterBackupRequest)(nil),          // 244: quorate.api.v1.ClusterBackupRequest
+	(*ClusterBackupResponse)(nil),         // 245: quorate.api.v1.ClusterBackupResponse
+	(*ClusterRestoreRequest)(nil),         // 246: quorate.api.v1.ClusterRestoreRequest
+	(*ClusterDestroyRequest)(nil),         // 247: quorate.api.v1.ClusterDestroyRequest
+	(*ConfigExportRequest)(nil),           // 248: quorate.api.v1.ConfigExportRequest
+	(*ConfigExportResponse)(nil),          // 249: quorate.api.v1.ConfigExportResponse
+	(*UserAddRequest)(nil),                // 250: quorate.api.v1.UserAddRequest
+	(*UserRenewRequest)(nil),              // 251: quorate.api.v1.UserRenewRequest
+	(*UserRenewResponse)(nil),             // 252: quorate.api.v1.UserRenewResponse
+	(*GrantInfo)(nil),                     // 253: quorate.api.v1.GrantInfo
+	(*AccountInfo)(nil),                   // 254: quorate.api.v1.AccountInfo
+	(*AccountListRequest)(nil),            // 255: quorate.api.v1.AccountListRequest
+	(*AccountListResponse)(nil),           // 256: quorate.api.v1.AccountListResponse
+	(*AccountAddRequest)(nil),             // 257: quorate.api.v1.AccountAddRequest
+	(*AccountSetRequest)(nil),             // 258: quorate.api.v1.AccountSetRequest
+	(*AccountRemoveRequest)(nil),          // 259: quorate.api.v1.AccountRemoveRequest
+	(*AccountRemoveResponse)(nil),         // 260: quorate.api.v1.AccountRemoveResponse
+	(*OwnAccountRequest)(nil),             // 261: quorate.api.v1.OwnAccountRequest
+	(*OwnAccountResponse)(nil),            // 262: quorate.api.v1.OwnAccountResponse
+	(*OwnPasswordSetRequest)(nil),         // 263: quorate.api.v1.OwnPasswordSetRequest
+	(*OwnPasswordSetResponse)(nil),        // 264: quorate.api.v1.OwnPasswordSetResponse
+	(*OwnSecondFactorSetRequest)(nil),     // 265: quorate.api.v1.OwnSecondFactorSetRequest
+	(*OwnSecondFactorSetResponse)(nil),    // 266: quorate.api.v1.OwnSecondFactorSetResponse
+	(*LoginRequest)(nil),                  // 267: quorate.api.v1.LoginRequest
+	(*LoginResponse)(nil),                 // 268: quorate.api.v1.LoginResponse
+	(*DirectoryInfo)(nil),                 // 269: quorate.api.v1.DirectoryInfo
+	(*DirectoryGroupInfo)(nil),            // 270: quorate.api.v1.DirectoryGroupInfo
+	(*DirectoryListRequest)(nil),          // 271: quorate.api.v1.DirectoryListRequest
+	(*DirectoryListResponse)(nil),         // 272: quorate.api.v1.DirectoryListResponse
+	(*DirectorySetRequest)(nil),           // 273: quorate.api.v1.DirectorySetRequest
+	(*DirectoryRemoveRequest)(nil),        // 274: quorate.api.v1.DirectoryRemoveRequest
+	(*DirectoryRemoveResponse)(nil),       // 275: quorate.api.v1.DirectoryRemoveResponse
+	(*DirectoryGrantRequest)(nil),         // 276: quorate.api.v1.DirectoryGrantRequest
+	(*DirectoryLookupRequest)(nil),        // 277: quorate.api.v1.DirectoryLookupRequest
+	(*DirectoryLookupResponse)(nil),       // 278: quorate.api.v1.DirectoryLookupResponse
+	(*DirectoryCheckRequest)(nil),         // 279: quorate.api.v1.DirectoryCheckRequest
+	(*DirectoryCheckResponse)(nil),        // 280: quorate.api.v1.DirectoryCheckResponse
+	(*DirectoryCheckResult)(nil),          // 281: quorate.api.v1.DirectoryCheckResult
+	(*SignInPolicyShowRequest)(nil),       // 282: quorate.api.v1.SignInPolicyShowRequest
+	(*SignInPolicySetRequest)(nil),        // 283: quorate.api.v1.SignInPolicySetRequest
+	(*SignInPolicyInfo)(nil),              // 284: quorate.api.v1.SignInPolicyInfo
+	(*SessionListRequest)(nil),            // 285: quorate.api.v1.SessionListRequest
+	(*SessionListResponse)(nil),           // 286: quorate.api.v1.SessionListResponse
+	(*SessionInfo)(nil),                   // 287: quorate.api.v1.SessionInfo
+	(*SessionEndRequest)(nil),             // 288: quorate.api.v1.SessionEndRequest
+	(*SignInReportRequest)(nil),           // 289: quorate.api.v1.SignInReportRequest
+	(*SignInReportResponse)(nil),          // 290: quorate.api.v1.SignInReportResponse
+	(*ConsoleLoginRequest)(nil),           // 291: quorate.api.v1.ConsoleLoginRequest
+	(*ConsoleLoginResponse)(nil),          // 292: quorate.api.v1.ConsoleLoginResponse
+	(*ConsoleRedeemRequest)(nil),          // 293: quorate.api.v1.ConsoleRedeemRequest
+	(*ConsoleRedeemResponse)(nil),         // 294: quorate.api.v1.ConsoleRedeemResponse
+	(*ConsoleSignOutRequest)(nil),         // 295: quorate.api.v1.ConsoleSignOutRequest
+	(*ConsoleSignOutResponse)(nil),        // 296: quorate.api.v1.ConsoleSignOutResponse
+	(*ConfigListRequest)(nil),             // 297: quorate.api.v1.ConfigListRequest
+	(*ConfigListResponse)(nil),            // 298: quorate.api.v1.ConfigListResponse
+	(*AdministratorInfo)(nil),             // 299: quorate.api.v1.AdministratorInfo
+	(*ConfigRevokeRequest)(nil),           // 300: quorate.api.v1.ConfigRevokeRequest
+	(*ConfigRevokeResponse)(nil),          // 301: quorate.api.v1.ConfigRevokeResponse
+	(*CertifyRequest)(nil),                // 302: quorate.api.v1.CertifyRequest
+	(*CertifyResponse)(nil),               // 303: quorate.api.v1.CertifyResponse
+	(*SecretRequest)(nil),                 // 304: quorate.api.v1.SecretRequest
+	(*SecretResponse)(nil),                // 305: quorate.api.v1.SecretResponse
+	(*TrustShowRequest)(nil),              // 306: quorate.api.v1.TrustShowRequest
+	(*TrustInfo)(nil),                     // 307: quorate.api.v1.TrustInfo
+	(*AuthorityInfo)(nil),                 // 308: quorate.api.v1.AuthorityInfo
+	(*TrustNode)(nil),                     // 309: quorate.api.v1.TrustNode
+	(*TrustRotateRequest)(nil),            // 310: quorate.api.v1.TrustRotateRequest
+	(*NetworkSetRequest)(nil),             // 311: quorate.api.v1.NetworkSetRequest
+	(*NetworkSetResponse)(nil),            // 312: quorate.api.v1.NetworkSetResponse
+	(*ClusterInfo)(nil),                   // 313: quorate.api.v1.ClusterInfo
+	(*QuorumInfo)(nil),                    // 314: quorate.api.v1.QuorumInfo
+	(*Vote)(nil),                          // 315: quorate.api.v1.Vote
+	(*Witness)(nil),                       // 316: quorate.api.v1.Witness
+	(*NodeInfo)(nil),                      // 317: quorate.api.v1.NodeInfo
+	(*WatchdogInfo)(nil),                  // 318: quorate.api.v1.WatchdogInfo
+	(*DiskInfo)(nil),                      // 319: quorate.api.v1.DiskInfo
+	(*VolumeInfo)(nil),                    // 320: quorate.api.v1.VolumeInfo
+	(*VolumeUnmapInfo)(nil),               // 321: quorate.api.v1.VolumeUnmapInfo
+	(*VolumeOnNode)(nil),                  // 322: quorate.api.v1.VolumeOnNode
+	(*PauseCount)(nil),                    // 323: quorate.api.v1.PauseCount
+	(*GroupInfo)(nil),                     // 324: quorate.api.v1.GroupInfo
+	(*WatchInfo)(nil),                     // 325: quorate.api.v1.WatchInfo
+	(*WatchItem)(nil),                     // 326: quorate.api.v1.WatchItem
+	(*ResourceInfo)(nil),                  // 327: quorate.api.v1.ResourceInfo
+	(*GroupCreateRequest)(nil),            // 328: quorate.api.v1.GroupCreateRequest
+	(*GroupCreateResponse)(nil),           // 329: quorate.api.v1.GroupCreateResponse
+	(*GroupMoveRequest)(nil),              // 330: quorate.api.v1.GroupMoveRequest
+	(*GroupMoveResponse)(nil),             // 331: quorate.api.v1.GroupMoveResponse
+	(*ResourceSetRequest)(nil),            // 332: quorate.api.v1.ResourceSetRequest
+	(*Needs)(nil),                         // 333: quorate.api.v1.Needs
+	(*ResourceSetResponse)(nil),           // 334: quorate.api.v1.ResourceSetResponse
+	(*ResourceRemoveRequest)(nil),         // 335: quorate.api.v1.ResourceRemoveRequest
+	(*ResourceRemoveResponse)(nil),        // 336: quorate.api.v1.ResourceRemoveResponse
+	(*PolicyInfo)(nil),                    // 337: quorate.api.v1.PolicyInfo
+	(*PlacementSetRequest)(nil),           // 338: quorate.api.v1.PlacementSetRequest
+	(*PlacementShowRequest)(nil),          // 339: quorate.api.v1.PlacementShowRequest
+	(*PlacementInfo)(nil),                 // 340: quorate.api.v1.PlacementInfo
+	(*RoomInfo)(nil),                      // 341: quorate.api.v1.RoomInfo
+	(*ShortageInfo)(nil),                  // 342: quorate.api.v1.ShortageInfo
+	(*FailoverListRequest)(nil),           // 343: quorate.api.v1.FailoverListRequest
+	(*FailoverListResponse)(nil),          // 344: quorate.api.v1.FailoverListResponse
+	(*FailoverInfo)(nil),                  // 345: quorate.api.v1.FailoverInfo
+	(*FailoverProofInfo)(nil),             // 346: quorate.api.v1.FailoverProofInfo
+	(*FailoverGroupInfo)(nil),             // 347: quorate.api.v1.FailoverGroupInfo
+	(*FailoverPartInfo)(nil),              // 348: quorate.api.v1.FailoverPartInfo
+	(*RuleInfo)(nil),                      // 349: quorate.api.v1.RuleInfo
+	(*Profile)(nil),                       // 350: quorate.api.v1.Profile
+	(*QuorumSetRequest)(nil),              // 351: quorate.api.v1.QuorumSetRequest
+	(*QuorumForceRequest)(nil),            // 352: quorate.api.v1.QuorumForceRequest
+	(*QuorumForceResponse)(nil),           // 353: quorate.api.v1.QuorumForceResponse
+	(*QuorumSetResponse)(nil),             // 354: quorate.api.v1.QuorumSetResponse
+	(*DiskAddRequest)(nil),                // 355: quorate.api.v1.DiskAddRequest
+	(*DiskAddResponse)(nil),               // 356: quorate.api.v1.DiskAddResponse
+	(*CsvEnableRequest)(nil),              // 357: quorate.api.v1.CsvEnableRequest
+	(*CsvEnableResponse)(nil),             // 358: quorate.api.v1.CsvEnableResponse
+	(*CsvAddRequest)(nil),                 // 359: quorate.api.v1.CsvAddRequest
+	(*CsvAddResponse)(nil),                // 360: quorate.api.v1.CsvAddResponse
+	(*CsvCheckRequest)(nil),               // 361: quorate.api.v1.CsvCheckRequest
+	(*CsvCheckResponse)(nil),              // 362: quorate.api.v1.CsvCheckResponse
+	(*VolumeFinding)(nil),                 // 363: quorate.api.v1.VolumeFinding
+	(*CsvMaintenanceRequest)(nil),         // 364: quorate.api.v1.CsvMaintenanceRequest
+	(*CsvMaintenanceResponse)(nil),        // 365: quorate.api.v1.CsvMaintenanceResponse
+	(*CsvSetRequest)(nil),                 // 366: quorate.api.v1.CsvSetRequest
+	(*CsvSetResponse)(nil),                // 367: quorate.api.v1.CsvSetResponse
+	(*CsvUnmapRequest)(nil),               // 368: quorate.api.v1.CsvUnmapRequest
+	(*CsvUnmapResponse)(nil),              // 369: quorate.api.v1.CsvUnmapResponse
+	(*TestUnmapRequest)(nil),              // 370: quorate.api.v1.TestUnmapRequest
+	(*TestUnmapResponse)(nil),             // 371: quorate.api.v1.TestUnmapResponse
+	(*CsvRemoveRequest)(nil),              // 372: quorate.api.v1.CsvRemoveRequest
+	(*CsvRemoveResponse)(nil),             // 373: quorate.api.v1.CsvRemoveResponse
+	(*AnswerDirectoryRequest)(nil),        // 374: quorate.api.v1.AnswerDirectoryRequest
+	(*AnswerDirectoryResponse)(nil),       // 375: quorate.api.v1.AnswerDirectoryResponse
+	(*GrowVolumeRequest)(nil),             // 376: quorate.api.v1.GrowVolumeRequest
+	(*GrowVolumeResponse)(nil),            // 377: quorate.api.v1.GrowVolumeResponse
+	(*CsvTrafficRequest)(nil),             // 378: quorate.api.v1.CsvTrafficRequest
+	(*CsvTrafficResponse)(nil),            // 379: quorate.api.v1.CsvTrafficResponse
+	(*VolumeTraffic)(nil),                 // 380: quorate.api.v1.VolumeTraffic
+	(*CsvGrowRequest)(nil),                // 381: quorate.api.v1.CsvGrowRequest
+	(*CsvGrowResponse)(nil),               // 382: quorate.api.v1.CsvGrowResponse
+	(*CsvMoveRequest)(nil),                // 383: quorate.api.v1.CsvMoveRequest
+	(*CsvMoveResponse)(nil),               // 384: quorate.api.v1.CsvMoveResponse
+	(*VmCreateRequest)(nil),               // 385: quorate.api.v1.VmCreateRequest
+	(*CloudInit)(nil),                     // 386: quorate.api.v1.CloudInit
+	(*VmHardware)(nil),                    // 387: quorate.api.v1.VmHardware
+	(*VmCreateResponse)(nil),              // 388: quorate.api.v1.VmCreateResponse
+	(*VmImportRequest)(nil),               // 389: quorate.api.v1.VmImportRequest
+	(*ImportNetwork)(nil),                 // 390: quorate.api.v1.ImportNetwork
+	(*VmImportResponse)(nil),              // 391: quorate.api.v1.VmImportResponse
+	(*ImportedDisk)(nil),                  // 392: quorate.api.v1.ImportedDisk
+	(*ImportedCard)(nil),                  // 393: quorate.api.v1.ImportedCard
+	(*VmCreateProgressRequest)(nil),       // 394: quorate.api.v1.VmCreateProgressRequest
+	(*VmCreateProgressResponse)(nil),      // 395: quorate.api.v1.VmCreateProgressResponse
+	(*VmAddRequest)(nil),                  // 396: quorate.api.v1.VmAddRequest
+	(*VmAddResponse)(nil),                 // 397: quorate.api.v1.VmAddResponse
+	(*VmRemoveRequest)(nil),               // 398: quorate.api.v1.VmRemoveRequest
+	(*VmRemoveResponse)(nil),              // 399: quorate.api.v1.VmRemoveResponse
+	(*VmDeleteRequest)(nil),               // 400: quorate.api.v1.VmDeleteRequest
+	(*VmDeleteResponse)(nil),              // 401: quorate.api.v1.VmDeleteResponse
+	(*VmCloneRequest)(nil),                // 402: quorate.api.v1.VmCloneRequest
+	(*VmCloneResponse)(nil),               // 403: quorate.api.v1.VmCloneResponse
+	(*VmTemplateRequest)(nil),             // 404: quorate.api.v1.VmTemplateRequest
+	(*VmTemplateResponse)(nil),            // 405: quorate.api.v1.VmTemplateResponse
+	(*VmRenameRequest)(nil),               // 406: quorate.api.v1.VmRenameRequest
+	(*VmRenameResponse)(nil),              // 407: quorate.api.v1.VmRenameResponse
+	(*StartPlace)(nil),                    // 408: quorate.api.v1.StartPlace
+	(*VmStartRequest)(nil),                // 409: quorate.api.v1.VmStartRequest
+	(*VmStartResponse)(nil),               // 410: quorate.api.v1.VmStartResponse
+	(*VmControlRequest)(nil),              // 411: quorate.api.v1.VmControlRequest
+	(*VmControlResponse)(nil),             // 412: quorate.api.v1.VmControlResponse
+	(*GuestDetails)(nil),                  // 413: quorate.api.v1.GuestDetails
+	(*VmStopRequest)(nil),                 // 414: quorate.api.v1.VmStopRequest
+	(*VmStopResponse)(nil),                // 415: quorate.api.v1.VmStopResponse
+	(*VmSaveRequest)(nil),                 // 416: quorate.api.v1.VmSaveRequest
+	(*VmSaveResponse)(nil),                // 417: quorate.api.v1.VmSaveResponse
+	(*PeerInfo)(nil),                      // 418: quorate.api.v1.PeerInfo
+	(*PeerEnrollRequest)(nil),             // 419: quorate.api.v1.PeerEnrollRequest
+	(*PeerEnrollResponse)(nil),            // 420: quorate.api.v1.PeerEnrollResponse
+	(*PeerAddRequest)(nil),                // 421: quorate.api.v1.PeerAddRequest
+	(*PeerSetRequest)(nil),                // 422: quorate.api.v1.PeerSetRequest
+	(*PeerRequest)(nil),                   // 423: quorate.api.v1.PeerRequest
+	(*ReplicaInfo)(nil),                   // 424: quorate.api.v1.ReplicaInfo
+	(*ReplicaListRequest)(nil),            // 425: quorate.api.v1.ReplicaListRequest
+	(*ReplicaListResponse)(nil),           // 426: quorate.api.v1.ReplicaListResponse
+	(*ReplicaRequest)(nil),                // 427: quorate.api.v1.ReplicaRequest
+	(*ReplicaPointInfo)(nil),              // 428: quorate.api.v1.ReplicaPointInfo
+	(*ReplicaPointsResponse)(nil),         // 429: quorate.api.v1.ReplicaPointsResponse
+	(*ReplicaEnableRequest)(nil),          // 430: quorate.api.v1.ReplicaEnableRequest
+	(*ReplicaFailoverRequest)(nil),        // 431: quorate.api.v1.ReplicaFailoverRequest
+	(*ReplicaTestRequest)(nil),            // 432: quorate.api.v1.ReplicaTestRequest
+	(*ReplicaUpdate)(nil),                 // 433: quorate.api.v1.ReplicaUpdate
+	(*CheckpointInfo)(nil),                // 434: quorate.api.v1.CheckpointInfo
+	(*CheckpointListRequest)(nil),         // 435: quorate.api.v1.CheckpointListRequest
+	(*CheckpointListResponse)(nil),        // 436: quorate.api.v1.CheckpointListResponse
+	(*CheckpointCreateRequest)(nil),       // 437: quorate.api.v1.CheckpointCreateRequest
+	(*CheckpointRevertRequest)(nil),       // 438: quorate.api.v1.CheckpointRevertRequest
+	(*CheckpointRevertResponse)(nil),      // 439: quorate.api.v1.CheckpointRevertResponse
+	(*CheckpointDeleteRequest)(nil),       // 440: quorate.api.v1.CheckpointDeleteRequest
+	(*CheckpointDeleteResponse)(nil),      // 441: quorate.api.v1.CheckpointDeleteResponse
+	(*VmDiscardStateRequest)(nil),         // 442: quorate.api.v1.VmDiscardStateRequest
+	(*VmDiscardStateResponse)(nil),        // 443: quorate.api.v1.VmDiscardStateResponse
+	(*VmMoveRequest)(nil),                 // 444: quorate.api.v1.VmMoveRequest
+	(*VmMoveResponse)(nil),                // 445: quorate.api.v1.VmMoveResponse
+	(*VmMediumRequest)(nil),               // 446: quorate.api.v1.VmMediumRequest
+	(*VmMediumResponse)(nil),              // 447: quorate.api.v1.VmMediumResponse
+	(*VmChangeRequest)(nil),               // 448: quorate.api.v1.VmChangeRequest
+	(*VmSet)(nil),                         // 449: quorate.api.v1.VmSet
+	(*VmSetHardware)(nil),                 // 450: quorate.api.v1.VmSetHardware
+	(*SecureBootCertificates)(nil),        // 451: quorate.api.v1.SecureBootCertificates
+	(*VmTags)(nil),                        // 452: quorate.api.v1.VmTags
+	(*VmDiskAdd)(nil),                     // 453: quorate.api.v1.VmDiskAdd
+	(*VmDiskSet)(nil),                     // 454: quorate.api.v1.VmDiskSet
+	(*VmDiskGrow)(nil),                    // 455: quorate.api.v1.VmDiskGrow
+	(*VmDiskRemove)(nil),                  // 456: quorate.api.v1.VmDiskRemove
+	(*VmCardAdd)(nil),                     // 457: quorate.api.v1.VmCardAdd
+	(*VmCardSet)(nil),                     // 458: quorate.api.v1.VmCardSet
+	(*VmCardRemove)(nil),                  // 459: quorate.api.v1.VmCardRemove
+	(*VmChangeResponse)(nil),              // 460: quorate.api.v1.VmChangeResponse
+	(*VmDifference)(nil),                  // 461: quorate.api.v1.VmDifference
+	(*VmDiskInfo)(nil),                    // 462: quorate.api.v1.VmDiskInfo
+	(*VmCardInfo)(nil),                    // 463: quorate.api.v1.VmCardInfo
+	(*MediumInfo)(nil),                    // 464: quorate.api.v1.MediumInfo
+	(*MediaAddRequest)(nil),               // 465: quorate.api.v1.MediaAddRequest
+	(*MediumStart)(nil),                   // 466: quorate.api.v1.MediumStart
+	(*MediumEnd)(nil),                     // 467: quorate.api.v1.MediumEnd
+	(*MediaAddResponse)(nil),              // 468: quorate.api.v1.MediaAddResponse
+	(*UploadInfo)(nil),                    // 469: quorate.api.v1.UploadInfo
+	(*UploadWriteRequest)(nil),            // 470: quorate.api.v1.UploadWriteRequest
+	(*UploadFinishRequest)(nil),           // 471: quorate.api.v1.UploadFinishRequest
+	(*UploadListRequest)(nil),             // 472: quorate.api.v1.UploadListRequest
+	(*UploadListResponse)(nil),            // 473: quorate.api.v1.UploadListResponse
+	(*UploadCancelRequest)(nil),           // 474: quorate.api.v1.UploadCancelRequest
+	(*UploadCancelResponse)(nil),          // 475: quorate.api.v1.UploadCancelResponse
+	(*MediaListRequest)(nil),              // 476: quorate.api.v1.MediaListRequest
+	(*MediaListResponse)(nil),             // 477: quorate.api.v1.MediaListResponse
+	(*MediaRemoveRequest)(nil),            // 478: quorate.api.v1.MediaRemoveRequest
+	(*MediaRemoveResponse)(nil),           // 479: quorate.api.v1.MediaRemoveResponse
+	(*VmScreenshotRequest)(nil),           // 480: quorate.api.v1.VmScreenshotRequest
+	(*VmScreenshotResponse)(nil),          // 481: quorate.api.v1.VmScreenshotResponse
+	(*VmSendKeysRequest)(nil),             // 482: quorate.api.v1.VmSendKeysRequest
+	(*VmSendKeysResponse)(nil),            // 483: quorate.api.v1.VmSendKeysResponse
+	(*VmShowRequest)(nil),                 // 484: quorate.api.v1.VmShowRequest
+	(*VmShowResponse)(nil),                // 485: quorate.api.v1.VmShowResponse
+	(*Chunk)(nil),                         // 486: quorate.api.v1.Chunk
+	(*QuickMigrateRequest)(nil),           // 487: quorate.api.v1.QuickMigrateRequest
+	(*LiveMigrateRequest)(nil),            // 488: quorate.api.v1.LiveMigrateRequest
+	(*MigrationOptions)(nil),              // 489: quorate.api.v1.MigrationOptions
+	(*MigrationFactsRequest)(nil),         // 490: quorate.api.v1.MigrationFactsRequest
+	(*MigrationFactsResponse)(nil),        // 491: quorate.api.v1.MigrationFactsResponse
+	(*CpuVerdict)(nil),                    // 492: quorate.api.v1.CpuVerdict
+	(*MigrationCheckRequest)(nil),         // 493: quorate.api.v1.MigrationCheckRequest
+	(*MigrationCheckResponse)(nil),        // 494: quorate.api.v1.MigrationCheckResponse
+	(*MigrationFinding)(nil),              // 495: quorate.api.v1.MigrationFinding
+	(*MigrationListRequest)(nil),          // 496: quorate.api.v1.MigrationListRequest
+	(*MigrationListResponse)(nil),         // 497: quorate.api.v1.MigrationListResponse
+	(*MigrationCancelRequest)(nil),        // 498: quorate.api.v1.MigrationCancelRequest
+	(*MigrationCancelResponse)(nil),       // 499: quorate.api.v1.MigrationCancelResponse
+	(*MigrationSettings)(nil),             // 500: quorate.api.v1.MigrationSettings
+	(*MigrationSetRequest)(nil),           // 501: quorate.api.v1.MigrationSetRequest
+	(*MigrationSetResponse)(nil),          // 502: quorate.api.v1.MigrationSetResponse
+	(*MigrationUpdate)(nil),               // 503: quorate.api.v1.MigrationUpdate
+	(*EventAddRequest)(nil),               // 504: quorate.api.v1.EventAddRequest
+	(*EventAddResponse)(nil),              // 505: quorate.api.v1.EventAddResponse
+	(*LogCollectRequest)(nil),             // 506: quorate.api.v1.LogCollectRequest
+	(*LogPiece)(nil),                      // 507: quorate.api.v1.LogPiece
+	(*EventsRequest)(nil),                 // 508: quorate.api.v1.EventsRequest
+	(*Event)(nil),                         // 509: quorate.api.v1.Event
+	(*CheckpointRevertCheckResponse)(nil), // 510: quorate.api.v1.CheckpointRevertCheckResponse
+	(*TrashEntry)(nil),                    // 511: quorate.api.v1.TrashEntry
+	(*TrashListRequest)(nil),              // 512: quorate.api.v1.TrashListRequest
+	(*TrashListResponse)(nil),             // 513: quorate.api.v1.TrashListResponse
+	(*TrashRestoreRequest)(nil),           // 514: quorate.api.v1.TrashRestoreRequest
+	(*TrashRestoreResponse)(nil),          // 515: quorate.api.v1.TrashRestoreResponse
+	(*TrashEmptyRequest)(nil),             // 516: quorate.api.v1.TrashEmptyRequest
+	(*TrashEmptyResponse)(nil),            // 517: quorate.api.v1.TrashEmptyResponse
+	(*TrashSetRequest)(nil),               // 518: quorate.api.v1.TrashSetRequest
+	(*TrashSetResponse)(nil),              // 519: quorate.api.v1.TrashSetResponse
+	nil,                                   // 520: quorate.api.v1.NodeDescription.DisksEntry
+	nil,                                   // 521: quorate.api.v1.ProbedInterface.DivertedEntry
+	nil,                                   // 522: quorate.api.v1.LoadResponse.MachinesEntry
+	nil,                                   // 523: quorate.api.v1.LoadResponse.TrafficEntry
+	nil,                                   // 524: quorate.api.v1.FenceInfo.OptionsEntry
+	nil,                                   // 525: quorate.api.v1.FenceSetRequest.OptionsEntry
+	nil,                                   // 526: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	nil,                                   // 527: quorate.api.v1.SignInReportRequest.UsedStepsEntry
+	nil,                                   // 528: quorate.api.v1.ResourceInfo.SettingsEntry
+	nil,                                   // 529: quorate.api.v1.ResourceSetRequest.SettingsEntry
+	nil,                                   // 530: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	nil,                                   // 531: quorate.api.v1.MigrationFactsResponse.FilesEntry
+	(*messagepb.Message)(nil),             // 532: quorate.Message
+	(*descriptorpb.MessageOptions)(nil),   // 533: google.protobuf.MessageOptions
 }
 var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	0,   // 0: quorate.api.v1.NeedsShowResponse.object:type_name -> quorate.api.v1.ObjectInfo
 	0,   // 1: quorate.api.v1.NeedsShowResponse.needed_by:type_name -> quorate.api.v1.ObjectInfo
 	0,   // 2: quorate.api.v1.NeedsShowResponse.needs:type_name -> quorate.api.v1.ObjectInfo
-	7,   // 3: quorate.api.v1.QuotaListResponse.quotas:type_name -> quorate.api.v1.QuotaInfo
-	18,  // 4: quorate.api.v1.NodeDescription.addresses:type_name -> quorate.api.v1.Address
-	24,  // 5: quorate.api.v1.NodeDescription.cpu_models:type_name -> quorate.api.v1.CpuModel
-	22,  // 6: quorate.api.v1.NodeDescription.bridges:type_name -> quorate.api.v1.Bridges
-	220, // 7: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
-	21,  // 8: quorate.api.v1.NodeDescription.fuse_limits:type_name -> quorate.api.v1.FuseLimits
-	513, // 9: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
-	23,  // 10: quorate.api.v1.Bridges.bridges:type_name -> quorate.api.v1.Bridge
-	28,  // 11: quorate.api.v1.JoinRequest.peers:type_name -> quorate.api.v1.Peer
-	30,  // 12: quorate.api.v1.SanDiscoverRequest.chap:type_name -> quorate.api.v1.Chap
-	33,  // 13: quorate.api.v1.SanDiscoverResponse.targets:type_name -> quorate.api.v1.SanTarget
-	34,  // 14: quorate.api.v1.SanTarget.luns:type_name -> quorate.api.v1.Lun
-	30,  // 15: quorate.api.v1.SanLoginRequest.chap:type_name -> quorate.api.v1.Chap
-	33,  // 16: quorate.api.v1.SanLoginResponse.targets:type_name -> quorate.api.v1.SanTarget
-	33,  // 17: quorate.api.v1.SanListResponse.targets:type_name -> quorate.api.v1.SanTarget
-	49,  // 18: quorate.api.v1.ReachResponse.results:type_name -> quorate.api.v1.Reached
-	58,  // 19: quorate.api.v1.SurveyResponse.time:type_name -> quorate.api.v1.TimeSource
-	59,  // 20: quorate.api.v1.SurveyResponse.hosts:type_name -> quorate.api.v1.ResolvedHost
-	60,  // 21: quorate.api.v1.SurveyResponse.programs:type_name -> quorate.api.v1.Program
-	53,  // 22: quorate.api.v1.SurveyResponse.bridges:type_name -> quorate.api.v1.SurveyedBridge
-	52,  // 23: quorate.api.v1.SurveyResponse.qemu:type_name -> quorate.api.v1.QemuBuild
-	444, // 24: quorate.api.v1.SurveyResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
-	56,  // 25: quorate.api.v1.ProbeVlansResponse.interfaces:type_name -> quorate.api.v1.ProbedInterface
-	57,  // 26: quorate.api.v1.ProbedInterface.received:type_name -> quorate.api.v1.ReceivedProbes
-	514, // 27: quorate.api.v1.ProbedInterface.diverted:type_name -> quorate.api.v1.ProbedInterface.DivertedEntry
-	496, // 28: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	72,  // 29: quorate.api.v1.ValidateUpdate.check:type_name -> quorate.api.v1.Check
-	73,  // 30: quorate.api.v1.ValidateUpdate.report:type_name -> quorate.api.v1.Report
-	72,  // 31: quorate.api.v1.Report.checks:type_name -> quorate.api.v1.Check
-	77,  // 32: quorate.api.v1.NodeSetRequest.classes:type_name -> quorate.api.v1.ClassList
-	87,  // 33: quorate.api.v1.LoadResponse.used:type_name -> quorate.api.v1.Use
-	515, // 34: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
-	516, // 35: quorate.api.v1.LoadResponse.traffic:type_name -> quorate.api.v1.LoadResponse.TrafficEntry
-	83,  // 36: quorate.api.v1.VmUsageResponse.machines:type_name -> quorate.api.v1.VmUsageInfo
-	87,  // 37: quorate.api.v1.VmUsageInfo.use:type_name -> quorate.api.v1.Use
-	80,  // 38: quorate.api.v1.VmUsageInfo.traffic:type_name -> quorate.api.v1.VmTraffic
-	86,  // 39: quorate.api.v1.VmInventoryResponse.machines:type_name -> quorate.api.v1.VmInventoryEntry
-	525, // 40: quorate.api.v1.UpdateInfo.coded_why:type_name -> quorate.Message
-	525, // 41: quorate.api.v1.UpdateInfo.coded_waits:type_name -> quorate.Message
-	92,  // 42: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
-	96,  // 43: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
-	79,  // 44: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
-	99,  // 45: quorate.api.v1.BalanceRunResponse.moves:type_name -> quorate.api.v1.BalanceMove
-	525, // 46: quorate.api.v1.BalanceMove.coded_why:type_name -> quorate.Message
-	525, // 47: quorate.api.v1.BalanceMove.coded_refused:type_name -> quorate.Message
-	94,  // 48: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
-	99,  // 49: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
-	107, // 50: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
-	525, // 51: quorate.api.v1.DrainItem.coded_why:type_name -> quorate.Message
-	525, // 52: quorate.api.v1.DrainInfo.coded_waits:type_name -> quorate.Message
-	517, // 53: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
-	111, // 54: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
-	518, // 55: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
-	117, // 56: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
-	118, // 57: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
-	126, // 58: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
-	130, // 59: quorate.api.v1.BackupTargetSettings.archive:type_name -> quorate.api.v1.BackupArchive
-	129, // 60: quorate.api.v1.BackupTargetListResponse.targets:type_name -> quorate.api.v1.BackupTargetInfo
-	131, // 61: quorate.api.v1.BackupTargetAddRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
-	131, // 62: quorate.api.v1.BackupTargetSetRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
-	140, // 63: quorate.api.v1.BackupScheduleListResponse.schedules:type_name -> quorate.api.v1.BackupScheduleInfo
-	525, // 64: quorate.api.v1.BackupReportResponse.coded_summary:type_name -> quorate.Message
-	525, // 65: quorate.api.v1.BackupStanding.coded_failed:type_name -> quorate.Message
-	149, // 66: quorate.api.v1.BackupStatusResponse.machines:type_name -> quorate.api.v1.BackupStanding
-	525, // 67: quorate.api.v1.BackupJobInfo.coded_reason:type_name -> quorate.Message
-	156, // 68: quorate.api.v1.TaskListResponse.tasks:type_name -> quorate.api.v1.TaskInfo
-	525, // 69: quorate.api.v1.TaskInfo.coded_detail:type_name -> quorate.Message
-	525, // 70: quorate.api.v1.TaskInfo.coded_reason:type_name -> quorate.Message
-	152, // 71: quorate.api.v1.BackupJobsResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
-	152, // 72: quorate.api.v1.BackupProgressResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
-	525, // 73: quorate.api.v1.BackupPointInfo.coded_warning:type_name -> quorate.Message
-	525, // 74: quorate.api.v1.BackupPointInfo.coded_damage:type_name -> quorate.Message
-	165, // 75: quorate.api.v1.BackupPointInfo.disks:type_name -> quorate.api.v1.BackupDiskInfo
-	525, // 76: quorate.api.v1.BackupPointInfo.coded_retained:type_name -> quorate.Message
-	164, // 77: quorate.api.v1.BackupListResponse.points:type_name -> quorate.api.v1.BackupPointInfo
-	168, // 78: quorate.api.v1.BackupShowRequest.point:type_name -> quorate.api.v1.BackupChoice
-	168, // 79: quorate.api.v1.BackupFetchRequest.point:type_name -> quorate.api.v1.BackupChoice
-	164, // 80: quorate.api.v1.BackupFetchResponse.point:type_name -> quorate.api.v1.BackupPointInfo
-	168, // 81: quorate.api.v1.BackupRemoveRequest.point:type_name -> quorate.api.v1.BackupChoice
-	168, // 82: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
-	168, // 83: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
-	179, // 84: quorate.api.v1.BackupRestoreRequest.start:type_name -> quorate.api.v1.EarlyStart
-	401, // 85: quorate.api.v1.BackupRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
-	168, // 86: quorate.api.v1.BackupAttachRequest.point:type_name -> quorate.api.v1.BackupChoice
-	164, // 87: quorate.api.v1.BackupAttachResponse.point:type_name -> quorate.api.v1.BackupPointInfo
-	164, // 88: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
-	525, // 89: quorate.api.v1.BackupUpdate.coded_warning:type_name -> quorate.Message
-	117, // 90: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
-	193, // 91: quorate.api.v1.ShutdownResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
-	196, // 92: quorate.api.v1.ShutdownPlanResponse.waves:type_name -> quorate.api.v1.ShutdownWave
-	199, // 93: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	306, // 94: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	307, // 95: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	310, // 96: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
-	312, // 97: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
-	313, // 98: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
-	317, // 99: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
-	343, // 100: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
-	226, // 101: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
-	220, // 102: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
-	199, // 103: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	342, // 104: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
-	335, // 105: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
-	91,  // 106: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
-	149, // 107: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
-	417, // 108: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	411, // 109: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	205, // 110: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
-	204, // 111: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
-	193, // 112: quorate.api.v1.StatusResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
-	525, // 113: quorate.api.v1.ProblemInfo.coded_text:type_name -> quorate.Message
-	208, // 114: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
-	208, // 115: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
-	207, // 116: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
-	207, // 117: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
-	317, // 118: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	342, // 119: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
-	342, // 120: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
-	317, // 121: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
-	525, // 122: quorate.api.v1.ExplainResponse.coded_why:type_name -> quorate.Message
-	216, // 123: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
-	525, // 124: quorate.api.v1.ExplainResponse.coded_notes:type_name -> quorate.Message
-	525, // 125: quorate.api.v1.NodeVerdict.coded_why:type_name -> quorate.Message
-	219, // 126: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
-	525, // 127: quorate.api.v1.PlanResponse.coded_quorum:type_name -> quorate.Message
-	525, // 128: quorate.api.v1.PlanItem.coded_why:type_name -> quorate.Message
-	221, // 129: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
-	525, // 130: quorate.api.v1.VirtualNetworkNode.coded_lacks:type_name -> quorate.Message
-	519, // 131: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	220, // 132: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
-	525, // 133: quorate.api.v1.NetworkInfo.coded_detail:type_name -> quorate.Message
-	227, // 134: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
-	306, // 135: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	233, // 136: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
-	234, // 137: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
-	246, // 138: quorate.api.v1.UserAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	246, // 139: quorate.api.v1.AccountInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	247, // 140: quorate.api.v1.AccountListResponse.accounts:type_name -> quorate.api.v1.AccountInfo
-	246, // 141: quorate.api.v1.AccountAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	246, // 142: quorate.api.v1.AccountSetRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	247, // 143: quorate.api.v1.OwnAccountResponse.account:type_name -> quorate.api.v1.AccountInfo
-	242, // 144: quorate.api.v1.LoginResponse.access:type_name -> quorate.api.v1.ConfigExportResponse
-	263, // 145: quorate.api.v1.DirectoryInfo.groups:type_name -> quorate.api.v1.DirectoryGroupInfo
-	246, // 146: quorate.api.v1.DirectoryGroupInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	262, // 147: quorate.api.v1.DirectoryListResponse.directories:type_name -> quorate.api.v1.DirectoryInfo
-	262, // 148: quorate.api.v1.DirectorySetRequest.directory:type_name -> quorate.api.v1.DirectoryInfo
-	246, // 149: quorate.api.v1.DirectoryGrantRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	246, // 150: quorate.api.v1.DirectoryLookupResponse.grants:type_name -> quorate.api.v1.GrantInfo
-	274, // 151: quorate.api.v1.DirectoryCheckResponse.results:type_name -> quorate.api.v1.DirectoryCheckResult
-	280, // 152: quorate.api.v1.SessionListResponse.sessions:type_name -> quorate.api.v1.SessionInfo
-	520, // 153: quorate.api.v1.SignInReportRequest.used_steps:type_name -> quorate.api.v1.SignInReportRequest.UsedStepsEntry
-	292, // 154: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
-	246, // 155: quorate.api.v1.AdministratorInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	301, // 156: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
-	302, // 157: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
-	226, // 158: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
-	309, // 159: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
-	525, // 160: quorate.api.v1.QuorumInfo.coded_why:type_name -> quorate.Message
-	308, // 161: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
-	525, // 162: quorate.api.v1.Vote.coded_why:type_name -> quorate.Message
-	18,  // 163: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
-	525, // 164: quorate.api.v1.NodeInfo.coded_reason:type_name -> quorate.Message
-	108, // 165: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
-	311, // 166: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
-	315, // 167: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
-	314, // 168: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
-	525, // 169: quorate.api.v1.VolumeUnmapInfo.coded_fault:type_name -> quorate.Message
-	525, // 170: quorate.api.v1.VolumeOnNode.coded_reason:type_name -> quorate.Message
-	316, // 171: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
-	525, // 172: quorate.api.v1.GroupInfo.coded_detail:type_name -> quorate.Message
-	330, // 173: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
-	320, // 174: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
-	318, // 175: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
-	525, // 176: quorate.api.v1.GroupInfo.coded_merge_fault:type_name -> quorate.Message
-	406, // 177: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
-	525, // 178: quorate.api.v1.GroupInfo.coded_machine_type_fault:type_name -> quorate.Message
-	319, // 179: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
-	525, // 180: quorate.api.v1.WatchInfo.coded_detail:type_name -> quorate.Message
-	521, // 181: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
-	525, // 182: quorate.api.v1.ResourceInfo.coded_detail:type_name -> quorate.Message
-	317, // 183: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	317, // 184: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	522, // 185: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
-	326, // 186: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
-	317, // 187: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	525, // 188: quorate.api.v1.ResourceSetResponse.coded_notes:type_name -> quorate.Message
-	334, // 189: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
-	335, // 190: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
-	525, // 191: quorate.api.v1.ShortageInfo.coded_text:type_name -> quorate.Message
-	338, // 192: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
-	525, // 193: quorate.api.v1.FailoverInfo.coded_reason:type_name -> quorate.Message
-	339, // 194: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
-	340, // 195: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
-	341, // 196: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
-	525, // 197: quorate.api.v1.FailoverProofInfo.coded_text:type_name -> quorate.Message
-	525, // 198: quorate.api.v1.RuleInfo.coded_broken:type_name -> quorate.Message
-	307, // 199: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	312, // 200: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
-	313, // 201: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	356, // 202: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
-	313, // 203: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	313, // 204: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	313, // 205: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	0,   // 206: quorate.api.v1.CsvRemoveResponse.contents:type_name -> quorate.api.v1.ObjectInfo
-	373, // 207: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
-	313, // 208: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	313, // 209: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	380, // 210: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	379, // 211: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	383, // 212: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
-	380, // 213: quorate.api.v1.VmImportRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	179, // 214: quorate.api.v1.VmImportRequest.start:type_name -> quorate.api.v1.EarlyStart
-	401, // 215: quorate.api.v1.VmImportRequest.place:type_name -> quorate.api.v1.StartPlace
-	385, // 216: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
-	386, // 217: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
-	401, // 218: quorate.api.v1.VmAddRequest.place:type_name -> quorate.api.v1.StartPlace
-	317, // 219: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
-	379, // 220: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	401, // 221: quorate.api.v1.VmStartRequest.place:type_name -> quorate.api.v1.StartPlace
-	317, // 222: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
-	525, // 223: quorate.api.v1.VmStartResponse.coded_why:type_name -> quorate.Message
-	525, // 224: quorate.api.v1.VmStartResponse.coded_warning:type_name -> quorate.Message
-	317, // 225: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
-	317, // 226: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
-	317, // 227: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	525, // 228: quorate.api.v1.PeerInfo.coded_silent:type_name -> quorate.Message
-	525, // 229: quorate.api.v1.ReplicaInfo.coded_detail:type_name -> quorate.Message
-	417, // 230: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	411, // 231: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	421, // 232: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
-	179, // 233: quorate.api.v1.ReplicaFailoverRequest.start:type_name -> quorate.api.v1.EarlyStart
-	179, // 234: quorate.api.v1.ReplicaTestRequest.start:type_name -> quorate.api.v1.EarlyStart
-	525, // 235: quorate.api.v1.ReplicaUpdate.coded_step:type_name -> quorate.Message
-	421, // 236: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
-	317, // 237: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
-	427, // 238: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
-	317, // 239: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
-	317, // 240: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	317, // 241: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	442, // 242: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
-	446, // 243: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
-	447, // 244: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
-	448, // 245: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
-	449, // 246: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
-	450, // 247: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
-	451, // 248: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
-	452, // 249: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
-	445, // 250: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
-	443, // 251: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
-	454, // 252: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
-	459, // 253: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
-	460, // 254: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
-	457, // 255: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	462, // 256: quorate.api.v1.UploadListResponse.uploads:type_name -> quorate.api.v1.UploadInfo
-	457, // 257: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
-	457, // 258: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	317, // 259: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
-	455, // 260: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
-	456, // 261: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
-	454, // 262: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
-	444, // 263: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
-	482, // 264: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	485, // 265: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
-	523, // 266: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	524, // 267: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
-	488, // 268: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
-	525, // 269: quorate.api.v1.MigrationFinding.coded_text:type_name -> quorate.Message
-	496, // 270: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	482, // 271: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
-	482, // 272: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	493, // 273: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
-	525, // 274: quorate.api.v1.MigrationUpdate.coded_reason:type_name -> quorate.Message
-	525, // 275: quorate.api.v1.MigrationUpdate.coded_waits:type_name -> quorate.Message
-	525, // 276: quorate.api.v1.MigrationUpdate.coded_carriage:type_name -> quorate.Message
-	525, // 277: quorate.api.v1.MigrationUpdate.coded_note:type_name -> quorate.Message
-	525, // 278: quorate.api.v1.Event.coded_text:type_name -> quorate.Message
-	525, // 279: quorate.api.v1.CheckpointRevertCheckResponse.coded_not_kept:type_name -> quorate.Message
-	504, // 280: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
-	401, // 281: quorate.api.v1.TrashRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
-	504, // 282: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
-	525, // 283: quorate.api.v1.TrashRestoreResponse.coded_warnings:type_name -> quorate.Message
-	525, // 284: quorate.api.v1.TrashRestoreResponse.coded_not_kept:type_name -> quorate.Message
-	504, // 285: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
-	87,  // 286: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
-	80,  // 287: quorate.api.v1.LoadResponse.TrafficEntry.value:type_name -> quorate.api.v1.VmTraffic
-	526, // 288: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
-	526, // 289: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
-	526, // 290: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
-	14,  // 291: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
-	16,  // 292: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
-	260, // 293: quorate.api.v1.LoginService.Login:input_type -> quorate.api.v1.LoginRequest
-	248, // 294: quorate.api.v1.AccountService.AccountList:input_type -> quorate.api.v1.AccountListRequest
-	250, // 295: quorate.api.v1.AccountService.AccountAdd:input_type -> quorate.api.v1.AccountAddRequest
-	251, // 296: quorate.api.v1.AccountService.AccountSet:input_type -> quorate.api.v1.AccountSetRequest
-	252, // 297: quorate.api.v1.AccountService.AccountRemove:input_type -> quorate.api.v1.AccountRemoveRequest
-	254, // 298: quorate.api.v1.AccountService.OwnAccount:input_type -> quorate.api.v1.OwnAccountRequest
-	256, // 299: quorate.api.v1.AccountService.OwnPasswordSet:input_type -> quorate.api.v1.OwnPasswordSetRequest
-	258, // 300: quorate.api.v1.AccountService.OwnSecondFactorSet:input_type -> quorate.api.v1.OwnSecondFactorSetRequest
-	264, // 301: quorate.api.v1.AccountService.DirectoryList:input_type -> quorate.api.v1.DirectoryListRequest
-	266, // 302: quorate.api.v1.AccountService.DirectorySet:input_type -> quorate.api.v1.DirectorySetRequest
-	267, // 303: quorate.api.v1.AccountService.DirectoryRemove:input_type -> quorate.api.v1.DirectoryRemoveRequest
-	269, // 304: quorate.api.v1.AccountService.DirectoryGrant:input_type -> quorate.api.v1.DirectoryGrantRequest
-	270, // 305: quorate.api.v1.AccountService.DirectoryLookup:input_type -> quorate.api.v1.DirectoryLookupRequest
-	272, // 306: quorate.api.v1.AccountService.DirectoryCheck:input_type -> quorate.api.v1.DirectoryCheckRequest
-	266, // 307: quorate.api.v1.AccountService.DirectoryProbe:input_type -> quorate.api.v1.DirectorySetRequest
-	275, // 308: quorate.api.v1.AccountService.SignInPolicyShow:input_type -> quorate.api.v1.SignInPolicyShowRequest
-	276, // 309: quorate.api.v1.AccountService.SignInPolicySet:input_type -> quorate.api.v1.SignInPolicySetRequest
-	278, // 310: quorate.api.v1.AccountService.SessionList:input_type -> quorate.api.v1.SessionListRequest
-	281, // 311: quorate.api.v1.AccountService.SessionEnd:input_type -> quorate.api.v1.SessionEndRequest
-	282, // 312: quorate.api.v1.AccountService.SignInReport:input_type -> quorate.api.v1.SignInReportRequest
-	19,  // 313: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
-	25,  // 314: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
-	27,  // 315: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
-	31,  // 316: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
-	35,  // 317: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
-	37,  // 318: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
-	39,  // 319: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
-	41,  // 320: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
-	43,  // 321: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
-	47,  // 322: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
-	50,  // 323: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
-	54,  // 324: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
-	45,  // 325: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
-	61,  // 326: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
-	78,  // 327: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
-	63,  // 328: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
-	483, // 329: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
-	486, // 330: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
-	354, // 331: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
-	367, // 332: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
-	369, // 333: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
-	363, // 334: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
-	185, // 335: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
-	127, // 336: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
-	162, // 337: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
-	138, // 338: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
-	295, // 339: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
-	297, // 340: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
-	177, // 341: quorate.api.v1.NodeService.ImportRead:input_type -> quorate.api.v1.ImportReadRequest
-	68,  // 342: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
-	70,  // 343: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
-	74,  // 344: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
-	75,  // 345: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
-	76,  // 346: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
-	103, // 347: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
-	105, // 348: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
-	109, // 349: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
-	187, // 350: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
-	112, // 351: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
-	114, // 352: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
-	115, // 353: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
-	183, // 354: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
-	189, // 355: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
-	191, // 356: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
-	194, // 357: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
-	197, // 358: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
-	200, // 359: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
-	206, // 360: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
-	321, // 361: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
-	323, // 362: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
-	325, // 363: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
-	328, // 364: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
-	210, // 365: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
-	212, // 366: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
-	214, // 367: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
-	217, // 368: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
-	331, // 369: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
-	332, // 370: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
-	93,  // 371: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
-	94,  // 372: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
-	97,  // 373: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
-	100, // 374: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
-	88,  // 375: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
-	89,  // 376: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
-	90,  // 377: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
-	336, // 378: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
-	202, // 379: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
-	344, // 380: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
-	345, // 381: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
-	348, // 382: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
-	350, // 383: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
-	352, // 384: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
-	354, // 385: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
-	376, // 386: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
-	357, // 387: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
-	365, // 388: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
-	359, // 389: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
-	371, // 390: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
-	361, // 391: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
-	374, // 392: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
-	378, // 393: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
-	382, // 394: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
-	387, // 395: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
-	389, // 396: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
-	391, // 397: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
-	393, // 398: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
-	395, // 399: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
-	397, // 400: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
-	399, // 401: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
-	402, // 402: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
-	407, // 403: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
-	404, // 404: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
-	409, // 405: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
-	435, // 406: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
-	412, // 407: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
-	414, // 408: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
-	415, // 409: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
-	416, // 410: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
-	416, // 411: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
-	418, // 412: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
-	420, // 413: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
-	423, // 414: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
-	420, // 415: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
-	420, // 416: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
-	424, // 417: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
-	425, // 418: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
-	428, // 419: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
-	430, // 420: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
-	431, // 421: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
-	431, // 422: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
-	505, // 423: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
-	507, // 424: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
-	509, // 425: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
-	511, // 426: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
-	433, // 427: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
-	437, // 428: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
-	477, // 429: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
-	439, // 430: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
-	441, // 431: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
-	458, // 432: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
-	469, // 433: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
-	471, // 434: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
-	473, // 435: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
-	475, // 436: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
-	65,  // 437: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
-	479, // 438: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
-	479, // 439: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
-	481, // 440: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
-	480, // 441: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
-	486, // 442: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
-	489, // 443: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
-	491, // 444: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
-	494, // 445: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
-	153, // 446: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
-	155, // 447: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
-	155, // 448: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
-	119, // 449: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
-	121, // 450: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
-	122, // 451: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
-	124, // 452: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
-	132, // 453: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
-	134, // 454: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
-	135, // 455: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
-	136, // 456: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
-	141, // 457: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
-	143, // 458: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
-	147, // 459: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
-	150, // 460: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
-	157, // 461: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
-	158, // 462: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
-	160, // 463: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
-	166, // 464: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
-	169, // 465: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
-	170, // 466: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
-	172, // 467: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
-	173, // 468: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
-	174, // 469: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
-	180, // 470: quorate.api.v1.ClusterService.BackupUnlock:input_type -> quorate.api.v1.BackupUnlockRequest
-	175, // 471: quorate.api.v1.ClusterService.BackupAttach:input_type -> quorate.api.v1.BackupAttachRequest
-	144, // 472: quorate.api.v1.ClusterService.BackupReport:input_type -> quorate.api.v1.BackupReportRequest
-	145, // 473: quorate.api.v1.ClusterService.BackupReportSet:input_type -> quorate.api.v1.BackupReportSetRequest
-	501, // 474: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
-	497, // 475: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
-	499, // 476: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
-	304, // 477: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
-	222, // 478: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
-	224, // 479: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
-	228, // 480: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
-	230, // 481: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
-	231, // 482: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
-	235, // 483: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
-	237, // 484: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
-	239, // 485: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
-	240, // 486: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
-	241, // 487: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
-	243, // 488: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
-	244, // 489: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
-	284, // 490: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
-	286, // 491: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
-	288, // 492: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
-	290, // 493: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
-	293, // 494: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
-	299, // 495: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
-	303, // 496: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
-	84,  // 497: quorate.api.v1.InventoryService.VmInventory:input_type -> quorate.api.v1.VmInventoryRequest
-	81,  // 498: quorate.api.v1.InventoryService.VmUsage:input_type -> quorate.api.v1.VmUsageRequest
-	459, // 499: quorate.api.v1.UploadService.UploadBegin:input_type -> quorate.api.v1.MediumStart
-	463, // 500: quorate.api.v1.UploadService.UploadWrite:input_type -> quorate.api.v1.UploadWriteRequest
-	464, // 501: quorate.api.v1.UploadService.UploadFinish:input_type -> quorate.api.v1.UploadFinishRequest
-	465, // 502: quorate.api.v1.UploadService.UploadList:input_type -> quorate.api.v1.UploadListRequest
-	467, // 503: quorate.api.v1.UploadService.UploadCancel:input_type -> quorate.api.v1.UploadCancelRequest
-	1,   // 504: quorate.api.v1.RemovalService.NeedsShow:input_type -> quorate.api.v1.NeedsShowRequest
-	3,   // 505: quorate.api.v1.RemovalService.DiskRemove:input_type -> quorate.api.v1.DiskRemoveRequest
-	5,   // 506: quorate.api.v1.RemovalService.SanLogout:input_type -> quorate.api.v1.SanLogoutRequest
-	8,   // 507: quorate.api.v1.QuotaService.QuotaList:input_type -> quorate.api.v1.QuotaListRequest
-	10,  // 508: quorate.api.v1.QuotaService.QuotaSet:input_type -> quorate.api.v1.QuotaSetRequest
-	11,  // 509: quorate.api.v1.QuotaService.QuotaRemove:input_type -> quorate.api.v1.QuotaRemoveRequest
-	15,  // 510: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
-	17,  // 511: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
-	261, // 512: quorate.api.v1.LoginService.Login:output_type -> quorate.api.v1.LoginResponse
-	249, // 513: quorate.api.v1.AccountService.AccountList:output_type -> quorate.api.v1.AccountListResponse
-	247, // 514: quorate.api.v1.AccountService.AccountAdd:output_type -> quorate.api.v1.AccountInfo
-	247, // 515: quorate.api.v1.AccountService.AccountSet:output_type -> quorate.api.v1.AccountInfo
-	253, // 516: quorate.api.v1.AccountService.AccountRemove:output_type -> quorate.api.v1.AccountRemoveResponse
-	255, // 517: quorate.api.v1.AccountService.OwnAccount:output_type -> quorate.api.v1.OwnAccountResponse
-	257, // 518: quorate.api.v1.AccountService.OwnPasswordSet:output_type -> quorate.api.v1.OwnPasswordSetResponse
-	259, // 519: quorate.api.v1.AccountService.OwnSecondFactorSet:output_type -> quorate.api.v1.OwnSecondFactorSetResponse
-	265, // 520: quorate.api.v1.AccountService.DirectoryList:output_type -> quorate.api.v1.DirectoryListResponse
-	262, // 521: quorate.api.v1.AccountService.DirectorySet:output_type -> quorate.api.v1.DirectoryInfo
-	268, // 522: quorate.api.v1.AccountService.DirectoryRemove:output_type -> quorate.api.v1.DirectoryRemoveResponse
-	262, // 523: quorate.api.v1.AccountService.DirectoryGrant:output_type -> quorate.api.v1.DirectoryInfo
-	271, // 524: quorate.api.v1.AccountService.DirectoryLookup:output_type -> quorate.api.v1.DirectoryLookupResponse
-	273, // 525: quorate.api.v1.AccountService.DirectoryCheck:output_type -> quorate.api.v1.DirectoryCheckResponse
-	273, // 526: quorate.api.v1.AccountService.DirectoryProbe:output_type -> quorate.api.v1.DirectoryCheckResponse
-	277, // 527: quorate.api.v1.AccountService.SignInPolicyShow:output_type -> quorate.api.v1.SignInPolicyInfo
-	277, // 528: quorate.api.v1.AccountService.SignInPolicySet:output_type -> quorate.api.v1.SignInPolicyInfo
-	279, // 529: quorate.api.v1.AccountService.SessionList:output_type -> quorate.api.v1.SessionListResponse
-	279, // 530: quorate.api.v1.AccountService.SessionEnd:output_type -> quorate.api.v1.SessionListResponse
-	283, // 531: quorate.api.v1.AccountService.SignInReport:output_type -> quorate.api.v1.SignInReportResponse
-	20,  // 532: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
-	26,  // 533: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
-	29,  // 534: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
-	32,  // 535: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
-	36,  // 536: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
-	38,  // 537: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
-	40,  // 538: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
-	42,  // 539: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
-	44,  // 540: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
-	48,  // 541: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
-	51,  // 542: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
-	55,  // 543: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
-	46,  // 544: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
-	62,  // 545: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
-	79,  // 546: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
-	64,  // 547: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
-	484, // 548: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
-	487, // 549: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
-	355, // 550: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
-	368, // 551: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
-	370, // 552: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
-	364, // 553: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
-	186, // 554: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
-	128, // 555: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
-	163, // 556: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
-	139, // 557: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
-	296, // 558: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
-	298, // 559: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
-	178, // 560: quorate.api.v1.NodeService.ImportRead:output_type -> quorate.api.v1.ImportReadResponse
-	69,  // 561: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
-	71,  // 562: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
-	67,  // 563: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
-	67,  // 564: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
-	102, // 565: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
-	104, // 566: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
-	106, // 567: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
-	110, // 568: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
-	188, // 569: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
-	113, // 570: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
-	111, // 571: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
-	116, // 572: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
-	184, // 573: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
-	190, // 574: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
-	192, // 575: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
-	195, // 576: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
-	198, // 577: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
-	201, // 578: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
-	209, // 579: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
-	322, // 580: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
-	324, // 581: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
-	327, // 582: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
-	329, // 583: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
-	211, // 584: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
-	213, // 585: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
-	215, // 586: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
-	218, // 587: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
-	333, // 588: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
-	333, // 589: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
-	95,  // 590: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
-	95,  // 591: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
-	98,  // 592: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
-	101, // 593: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
-	91,  // 594: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
-	91,  // 595: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
-	91,  // 596: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
-	337, // 597: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
-	203, // 598: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
-	347, // 599: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
-	346, // 600: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
-	349, // 601: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
-	351, // 602: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
-	353, // 603: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
-	355, // 604: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
-	377, // 605: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
-	358, // 606: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
-	366, // 607: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
-	360, // 608: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
-	372, // 609: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
-	362, // 610: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
-	375, // 611: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
-	381, // 612: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
-	384, // 613: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
-	388, // 614: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
-	390, // 615: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
-	392, // 616: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
-	394, // 617: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
-	396, // 618: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
-	398, // 619: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
-	400, // 620: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
-	403, // 621: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
-	408, // 622: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
-	405, // 623: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
-	410, // 624: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
-	436, // 625: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
-	413, // 626: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
-	411, // 627: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
-	411, // 628: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
-	411, // 629: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
-	411, // 630: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
-	419, // 631: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
-	422, // 632: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
-	417, // 633: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
-	417, // 634: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
-	417, // 635: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
-	426, // 636: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
-	426, // 637: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
-	429, // 638: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
-	427, // 639: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
-	432, // 640: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
-	503, // 641: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
-	506, // 642: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
-	508, // 643: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
-	510, // 644: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
-	512, // 645: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
-	434, // 646: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
-	438, // 647: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
-	478, // 648: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
-	440, // 649: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
-	453, // 650: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
-	461, // 651: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
-	470, // 652: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
-	472, // 653: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
-	474, // 654: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	476, // 655: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
-	66,  // 656: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
-	479, // 657: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
-	479, // 658: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
-	496, // 659: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	496, // 660: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	487, // 661: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
-	490, // 662: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
-	492, // 663: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
-	495, // 664: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
-	154, // 665: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
-	156, // 666: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
-	156, // 667: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
-	120, // 668: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
-	118, // 669: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
-	123, // 670: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
-	125, // 671: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
-	133, // 672: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
-	129, // 673: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
-	129, // 674: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
-	137, // 675: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
-	142, // 676: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
-	140, // 677: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
-	148, // 678: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
-	151, // 679: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
-	159, // 680: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
-	159, // 681: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
-	161, // 682: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
-	167, // 683: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
-	164, // 684: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
-	171, // 685: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
-	164, // 686: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
-	182, // 687: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
-	182, // 688: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
-	181, // 689: quorate.api.v1.ClusterService.BackupUnlock:output_type -> quorate.api.v1.BackupUnlockResponse
-	176, // 690: quorate.api.v1.ClusterService.BackupAttach:output_type -> quorate.api.v1.BackupAttachResponse
-	146, // 691: quorate.api.v1.ClusterService.BackupReport:output_type -> quorate.api.v1.BackupReportResponse
-	146, // 692: quorate.api.v1.ClusterService.BackupReportSet:output_type -> quorate.api.v1.BackupReportResponse
-	502, // 693: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
-	498, // 694: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
-	500, // 695: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
-	305, // 696: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
-	223, // 697: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
-	225, // 698: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
-	229, // 699: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
-	232, // 700: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
-	232, // 701: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
-	236, // 702: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
-	238, // 703: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
-	67,  // 704: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
-	67,  // 705: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
-	242, // 706: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
-	242, // 707: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
-	245, // 708: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
-	285, // 709: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
-	287, // 710: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
-	289, // 711: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
-	291, // 712: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
-	294, // 713: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
-	300, // 714: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
-	67,  // 715: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
-	85,  // 716: quorate.api.v1.InventoryService.VmInventory:output_type -> quorate.api.v1.VmInventoryResponse
-	82,  // 717: quorate.api.v1.InventoryService.VmUsage:output_type -> quorate.api.v1.VmUsageResponse
-	462, // 718: quorate.api.v1.UploadService.UploadBegin:output_type -> quorate.api.v1.UploadInfo
-	462, // 719: quorate.api.v1.UploadService.UploadWrite:output_type -> quorate.api.v1.UploadInfo
-	461, // 720: quorate.api.v1.UploadService.UploadFinish:output_type -> quorate.api.v1.MediaAddResponse
-	466, // 721: quorate.api.v1.UploadService.UploadList:output_type -> quorate.api.v1.UploadListResponse
-	468, // 722: quorate.api.v1.UploadService.UploadCancel:output_type -> quorate.api.v1.UploadCancelResponse
-	2,   // 723: quorate.api.v1.RemovalService.NeedsShow:output_type -> quorate.api.v1.NeedsShowResponse
-	4,   // 724: quorate.api.v1.RemovalService.DiskRemove:output_type -> quorate.api.v1.DiskRemoveResponse
-	6,   // 725: quorate.api.v1.RemovalService.SanLogout:output_type -> quorate.api.v1.SanLogoutResponse
-	9,   // 726: quorate.api.v1.QuotaService.QuotaList:output_type -> quorate.api.v1.QuotaListResponse
-	7,   // 727: quorate.api.v1.QuotaService.QuotaSet:output_type -> quorate.api.v1.QuotaInfo
-	12,  // 728: quorate.api.v1.QuotaService.QuotaRemove:output_type -> quorate.api.v1.QuotaRemoveResponse
-	510, // [510:729] is the sub-list for method output_type
-	291, // [291:510] is the sub-list for method input_type
-	291, // [291:291] is the sub-list for extension type_name
-	288, // [288:291] is the sub-list for extension extendee
-	0,   // [0:288] is the sub-list for field type_name
+	10,  // 3: quorate.api.v1.QuotaListResponse.quotas:type_name -> quorate.api.v1.QuotaInfo
+	21,  // 4: quorate.api.v1.NodeDescription.addresses:type_name -> quorate.api.v1.Address
+	27,  // 5: quorate.api.v1.NodeDescription.cpu_models:type_name -> quorate.api.v1.CpuModel
+	25,  // 6: quorate.api.v1.NodeDescription.bridges:type_name -> quorate.api.v1.Bridges
+	227, // 7: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
+	24,  // 8: quorate.api.v1.NodeDescription.fuse_limits:type_name -> quorate.api.v1.FuseLimits
+	520, // 9: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
+	26,  // 10: quorate.api.v1.Bridges.bridges:type_name -> quorate.api.v1.Bridge
+	31,  // 11: quorate.api.v1.JoinRequest.peers:type_name -> quorate.api.v1.Peer
+	33,  // 12: quorate.api.v1.SanDiscoverRequest.chap:type_name -> quorate.api.v1.Chap
+	36,  // 13: quorate.api.v1.SanDiscoverResponse.targets:type_name -> quorate.api.v1.SanTarget
+	37,  // 14: quorate.api.v1.SanTarget.luns:type_name -> quorate.api.v1.Lun
+	33,  // 15: quorate.api.v1.SanLoginRequest.chap:type_name -> quorate.api.v1.Chap
+	36,  // 16: quorate.api.v1.SanLoginResponse.targets:type_name -> quorate.api.v1.SanTarget
+	36,  // 17: quorate.api.v1.SanListResponse.targets:type_name -> quorate.api.v1.SanTarget
+	52,  // 18: quorate.api.v1.ReachResponse.results:type_name -> quorate.api.v1.Reached
+	61,  // 19: quorate.api.v1.SurveyResponse.time:type_name -> quorate.api.v1.TimeSource
+	62,  // 20: quorate.api.v1.SurveyResponse.hosts:type_name -> quorate.api.v1.ResolvedHost
+	63,  // 21: quorate.api.v1.SurveyResponse.programs:type_name -> quorate.api.v1.Program
+	56,  // 22: quorate.api.v1.SurveyResponse.bridges:type_name -> quorate.api.v1.SurveyedBridge
+	55,  // 23: quorate.api.v1.SurveyResponse.qemu:type_name -> quorate.api.v1.QemuBuild
+	451, // 24: quorate.api.v1.SurveyResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
+	59,  // 25: quorate.api.v1.ProbeVlansResponse.interfaces:type_name -> quorate.api.v1.ProbedInterface
+	60,  // 26: quorate.api.v1.ProbedInterface.received:type_name -> quorate.api.v1.ReceivedProbes
+	521, // 27: quorate.api.v1.ProbedInterface.diverted:type_name -> quorate.api.v1.ProbedInterface.DivertedEntry
+	503, // 28: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	75,  // 29: quorate.api.v1.ValidateUpdate.check:type_name -> quorate.api.v1.Check
+	76,  // 30: quorate.api.v1.ValidateUpdate.report:type_name -> quorate.api.v1.Report
+	75,  // 31: quorate.api.v1.Report.checks:type_name -> quorate.api.v1.Check
+	80,  // 32: quorate.api.v1.NodeSetRequest.classes:type_name -> quorate.api.v1.ClassList
+	90,  // 33: quorate.api.v1.LoadResponse.used:type_name -> quorate.api.v1.Use
+	522, // 34: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
+	523, // 35: quorate.api.v1.LoadResponse.traffic:type_name -> quorate.api.v1.LoadResponse.TrafficEntry
+	86,  // 36: quorate.api.v1.VmUsageResponse.machines:type_name -> quorate.api.v1.VmUsageInfo
+	90,  // 37: quorate.api.v1.VmUsageInfo.use:type_name -> quorate.api.v1.Use
+	83,  // 38: quorate.api.v1.VmUsageInfo.traffic:type_name -> quorate.api.v1.VmTraffic
+	89,  // 39: quorate.api.v1.VmInventoryResponse.machines:type_name -> quorate.api.v1.VmInventoryEntry
+	532, // 40: quorate.api.v1.UpdateInfo.coded_why:type_name -> quorate.Message
+	532, // 41: quorate.api.v1.UpdateInfo.coded_waits:type_name -> quorate.Message
+	95,  // 42: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
+	99,  // 43: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
+	82,  // 44: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
+	102, // 45: quorate.api.v1.BalanceRunResponse.moves:type_name -> quorate.api.v1.BalanceMove
+	532, // 46: quorate.api.v1.BalanceMove.coded_why:type_name -> quorate.Message
+	532, // 47: quorate.api.v1.BalanceMove.coded_refused:type_name -> quorate.Message
+	97,  // 48: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
+	102, // 49: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
+	110, // 50: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
+	532, // 51: quorate.api.v1.DrainItem.coded_why:type_name -> quorate.Message
+	532, // 52: quorate.api.v1.DrainInfo.coded_waits:type_name -> quorate.Message
+	524, // 53: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
+	114, // 54: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
+	525, // 55: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
+	120, // 56: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
+	121, // 57: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
+	129, // 58: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
+	133, // 59: quorate.api.v1.BackupTargetSettings.archive:type_name -> quorate.api.v1.BackupArchive
+	132, // 60: quorate.api.v1.BackupTargetListResponse.targets:type_name -> quorate.api.v1.BackupTargetInfo
+	134, // 61: quorate.api.v1.BackupTargetAddRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
+	134, // 62: quorate.api.v1.BackupTargetSetRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
+	143, // 63: quorate.api.v1.BackupScheduleListResponse.schedules:type_name -> quorate.api.v1.BackupScheduleInfo
+	532, // 64: quorate.api.v1.BackupReportResponse.coded_summary:type_name -> quorate.Message
+	532, // 65: quorate.api.v1.BackupStanding.coded_failed:type_name -> quorate.Message
+	152, // 66: quorate.api.v1.BackupStatusResponse.machines:type_name -> quorate.api.v1.BackupStanding
+	532, // 67: quorate.api.v1.BackupJobInfo.coded_reason:type_name -> quorate.Message
+	159, // 68: quorate.api.v1.TaskListResponse.tasks:type_name -> quorate.api.v1.TaskInfo
+	532, // 69: quorate.api.v1.TaskInfo.coded_detail:type_name -> quorate.Message
+	532, // 70: quorate.api.v1.TaskInfo.coded_reason:type_name -> quorate.Message
+	155, // 71: quorate.api.v1.BackupJobsResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
+	155, // 72: quorate.api.v1.BackupProgressResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
+	532, // 73: quorate.api.v1.BackupPointInfo.coded_warning:type_name -> quorate.Message
+	532, // 74: quorate.api.v1.BackupPointInfo.coded_damage:type_name -> quorate.Message
+	168, // 75: quorate.api.v1.BackupPointInfo.disks:type_name -> quorate.api.v1.BackupDiskInfo
+	532, // 76: quorate.api.v1.BackupPointInfo.coded_retained:type_name -> quorate.Message
+	167, // 77: quorate.api.v1.BackupListResponse.points:type_name -> quorate.api.v1.BackupPointInfo
+	171, // 78: quorate.api.v1.BackupShowRequest.point:type_name -> quorate.api.v1.BackupChoice
+	171, // 79: quorate.api.v1.BackupFetchRequest.point:type_name -> quorate.api.v1.BackupChoice
+	167, // 80: quorate.api.v1.BackupFetchResponse.point:type_name -> quorate.api.v1.BackupPointInfo
+	171, // 81: quorate.api.v1.BackupRemoveRequest.point:type_name -> quorate.api.v1.BackupChoice
+	171, // 82: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
+	171, // 83: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
+	182, // 84: quorate.api.v1.BackupRestoreRequest.start:type_name -> quorate.api.v1.EarlyStart
+	408, // 85: quorate.api.v1.BackupRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
+	171, // 86: quorate.api.v1.BackupAttachRequest.point:type_name -> quorate.api.v1.BackupChoice
+	167, // 87: quorate.api.v1.BackupAttachResponse.point:type_name -> quorate.api.v1.BackupPointInfo
+	167, // 88: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
+	532, // 89: quorate.api.v1.BackupUpdate.coded_warning:type_name -> quorate.Message
+	120, // 90: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
+	196, // 91: quorate.api.v1.ShutdownResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
+	199, // 92: quorate.api.v1.ShutdownPlanResponse.waves:type_name -> quorate.api.v1.ShutdownWave
+	202, // 93: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	313, // 94: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	314, // 95: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	317, // 96: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
+	319, // 97: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
+	320, // 98: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
+	324, // 99: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
+	350, // 100: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
+	233, // 101: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
+	227, // 102: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
+	202, // 103: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	349, // 104: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
+	342, // 105: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
+	94,  // 106: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
+	152, // 107: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
+	424, // 108: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	418, // 109: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	212, // 110: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
+	211, // 111: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
+	196, // 112: quorate.api.v1.StatusResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
+	208, // 113: quorate.api.v1.StatusResponse.unconfirmed:type_name -> quorate.api.v1.NoticeInfo
+	208, // 114: quorate.api.v1.StatusResponse.setup:type_name -> quorate.api.v1.NoticeInfo
+	207, // 115: quorate.api.v1.StatusResponse.promises:type_name -> quorate.api.v1.PromiseInfo
+	209, // 116: quorate.api.v1.StatusResponse.findings:type_name -> quorate.api.v1.FindingInfo
+	210, // 117: quorate.api.v1.StatusResponse.acknowledgements:type_name -> quorate.api.v1.AcknowledgementInfo
+	532, // 118: quorate.api.v1.PromiseInfo.coded_text:type_name -> quorate.Message
+	532, // 119: quorate.api.v1.NoticeInfo.coded_text:type_name -> quorate.Message
+	532, // 120: quorate.api.v1.FindingInfo.coded_reason:type_name -> quorate.Message
+	532, // 121: quorate.api.v1.ProblemInfo.coded_text:type_name -> quorate.Message
+	210, // 122: quorate.api.v1.ProblemInfo.acknowledged:type_name -> quorate.api.v1.AcknowledgementInfo
+	215, // 123: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
+	215, // 124: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
+	214, // 125: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
+	214, // 126: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
+	324, // 127: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	349, // 128: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
+	349, // 129: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
+	324, // 130: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
+	532, // 131: quorate.api.v1.ExplainResponse.coded_why:type_name -> quorate.Message
+	223, // 132: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
+	532, // 133: quorate.api.v1.ExplainResponse.coded_notes:type_name -> quorate.Message
+	532, // 134: quorate.api.v1.NodeVerdict.coded_why:type_name -> quorate.Message
+	226, // 135: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
+	532, // 136: quorate.api.v1.PlanResponse.coded_quorum:type_name -> quorate.Message
+	532, // 137: quorate.api.v1.PlanItem.coded_why:type_name -> quorate.Message
+	228, // 138: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
+	532, // 139: quorate.api.v1.VirtualNetworkNode.coded_lacks:type_name -> quorate.Message
+	526, // 140: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	227, // 141: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
+	532, // 142: quorate.api.v1.NetworkInfo.coded_detail:type_name -> quorate.Message
+	234, // 143: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
+	313, // 144: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	240, // 145: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
+	241, // 146: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
+	253, // 147: quorate.api.v1.UserAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	253, // 148: quorate.api.v1.AccountInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	254, // 149: quorate.api.v1.AccountListResponse.accounts:type_name -> quorate.api.v1.AccountInfo
+	253, // 150: quorate.api.v1.AccountAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	253, // 151: quorate.api.v1.AccountSetRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	254, // 152: quorate.api.v1.OwnAccountResponse.account:type_name -> quorate.api.v1.AccountInfo
+	249, // 153: quorate.api.v1.LoginResponse.access:type_name -> quorate.api.v1.ConfigExportResponse
+	270, // 154: quorate.api.v1.DirectoryInfo.groups:type_name -> quorate.api.v1.DirectoryGroupInfo
+	253, // 155: quorate.api.v1.DirectoryGroupInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	269, // 156: quorate.api.v1.DirectoryListResponse.directories:type_name -> quorate.api.v1.DirectoryInfo
+	269, // 157: quorate.api.v1.DirectorySetRequest.directory:type_name -> quorate.api.v1.DirectoryInfo
+	253, // 158: quorate.api.v1.DirectoryGrantRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	253, // 159: quorate.api.v1.DirectoryLookupResponse.grants:type_name -> quorate.api.v1.GrantInfo
+	281, // 160: quorate.api.v1.DirectoryCheckResponse.results:type_name -> quorate.api.v1.DirectoryCheckResult
+	287, // 161: quorate.api.v1.SessionListResponse.sessions:type_name -> quorate.api.v1.SessionInfo
+	527, // 162: quorate.api.v1.SignInReportRequest.used_steps:type_name -> quorate.api.v1.SignInReportRequest.UsedStepsEntry
+	299, // 163: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
+	253, // 164: quorate.api.v1.AdministratorInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	308, // 165: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
+	309, // 166: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
+	233, // 167: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
+	316, // 168: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
+	532, // 169: quorate.api.v1.QuorumInfo.coded_why:type_name -> quorate.Message
+	315, // 170: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
+	532, // 171: quorate.api.v1.Vote.coded_why:type_name -> quorate.Message
+	21,  // 172: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
+	532, // 173: quorate.api.v1.NodeInfo.coded_reason:type_name -> quorate.Message
+	111, // 174: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
+	318, // 175: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
+	322, // 176: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
+	321, // 177: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
+	532, // 178: quorate.api.v1.VolumeUnmapInfo.coded_fault:type_name -> quorate.Message
+	532, // 179: quorate.api.v1.VolumeOnNode.coded_reason:type_name -> quorate.Message
+	323, // 180: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
+	532, // 181: quorate.api.v1.GroupInfo.coded_detail:type_name -> quorate.Message
+	337, // 182: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
+	327, // 183: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
+	325, // 184: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
+	532, // 185: quorate.api.v1.GroupInfo.coded_merge_fault:type_name -> quorate.Message
+	413, // 186: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
+	532, // 187: quorate.api.v1.GroupInfo.coded_machine_type_fault:type_name -> quorate.Message
+	326, // 188: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
+	532, // 189: quorate.api.v1.WatchInfo.coded_detail:type_name -> quorate.Message
+	528, // 190: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
+	532, // 191: quorate.api.v1.ResourceInfo.coded_detail:type_name -> quorate.Message
+	324, // 192: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	324, // 193: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	529, // 194: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
+	333, // 195: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
+	324, // 196: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	532, // 197: quorate.api.v1.ResourceSetResponse.coded_notes:type_name -> quorate.Message
+	341, // 198: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
+	342, // 199: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
+	532, // 200: quorate.api.v1.ShortageInfo.coded_text:type_name -> quorate.Message
+	345, // 201: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
+	532, // 202: quorate.api.v1.FailoverInfo.coded_reason:type_name -> quorate.Message
+	346, // 203: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
+	347, // 204: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
+	348, // 205: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
+	532, // 206: quorate.api.v1.FailoverProofInfo.coded_text:type_name -> quorate.Message
+	532, // 207: quorate.api.v1.RuleInfo.coded_broken:type_name -> quorate.Message
+	314, // 208: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	319, // 209: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
+	320, // 210: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	363, // 211: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
+	320, // 212: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	320, // 213: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	320, // 214: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	0,   // 215: quorate.api.v1.CsvRemoveResponse.contents:type_name -> quorate.api.v1.ObjectInfo
+	380, // 216: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
+	320, // 217: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	320, // 218: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	387, // 219: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	386, // 220: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	390, // 221: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
+	387, // 222: quorate.api.v1.VmImportRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	182, // 223: quorate.api.v1.VmImportRequest.start:type_name -> quorate.api.v1.EarlyStart
+	408, // 224: quorate.api.v1.VmImportRequest.place:type_name -> quorate.api.v1.StartPlace
+	392, // 225: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
+	393, // 226: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
+	408, // 227: quorate.api.v1.VmAddRequest.place:type_name -> quorate.api.v1.StartPlace
+	324, // 228: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
+	386, // 229: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	408, // 230: quorate.api.v1.VmStartRequest.place:type_name -> quorate.api.v1.StartPlace
+	324, // 231: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
+	532, // 232: quorate.api.v1.VmStartResponse.coded_why:type_name -> quorate.Message
+	532, // 233: quorate.api.v1.VmStartResponse.coded_warning:type_name -> quorate.Message
+	324, // 234: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
+	324, // 235: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
+	324, // 236: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	532, // 237: quorate.api.v1.PeerInfo.coded_silent:type_name -> quorate.Message
+	532, // 238: quorate.api.v1.ReplicaInfo.coded_detail:type_name -> quorate.Message
+	424, // 239: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	418, // 240: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	428, // 241: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
+	182, // 242: quorate.api.v1.ReplicaFailoverRequest.start:type_name -> quorate.api.v1.EarlyStart
+	182, // 243: quorate.api.v1.ReplicaTestRequest.start:type_name -> quorate.api.v1.EarlyStart
+	532, // 244: quorate.api.v1.ReplicaUpdate.coded_step:type_name -> quorate.Message
+	428, // 245: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
+	324, // 246: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
+	434, // 247: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
+	324, // 248: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
+	324, // 249: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	324, // 250: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	449, // 251: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
+	453, // 252: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
+	454, // 253: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
+	455, // 254: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
+	456, // 255: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
+	457, // 256: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
+	458, // 257: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
+	459, // 258: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
+	452, // 259: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
+	450, // 260: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
+	461, // 261: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
+	466, // 262: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
+	467, // 263: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
+	464, // 264: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	469, // 265: quorate.api.v1.UploadListResponse.uploads:type_name -> quorate.api.v1.UploadInfo
+	464, // 266: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
+	464, // 267: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	324, // 268: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
+	462, // 269: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
+	463, // 270: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
+	461, // 271: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
+	451, // 272: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
+	489, // 273: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	492, // 274: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
+	530, // 275: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	531, // 276: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
+	495, // 277: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
+	532, // 278: quorate.api.v1.MigrationFinding.coded_text:type_name -> quorate.Message
+	503, // 279: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	489, // 280: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
+	489, // 281: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	500, // 282: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
+	532, // 283: quorate.api.v1.MigrationUpdate.coded_reason:type_name -> quorate.Message
+	532, // 284: quorate.api.v1.MigrationUpdate.coded_waits:type_name -> quorate.Message
+	532, // 285: quorate.api.v1.MigrationUpdate.coded_carriage:type_name -> quorate.Message
+	532, // 286: quorate.api.v1.MigrationUpdate.coded_note:type_name -> quorate.Message
+	532, // 287: quorate.api.v1.Event.coded_text:type_name -> quorate.Message
+	532, // 288: quorate.api.v1.CheckpointRevertCheckResponse.coded_not_kept:type_name -> quorate.Message
+	511, // 289: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
+	408, // 290: quorate.api.v1.TrashRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
+	511, // 291: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
+	532, // 292: quorate.api.v1.TrashRestoreResponse.coded_warnings:type_name -> quorate.Message
+	532, // 293: quorate.api.v1.TrashRestoreResponse.coded_not_kept:type_name -> quorate.Message
+	511, // 294: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
+	90,  // 295: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
+	83,  // 296: quorate.api.v1.LoadResponse.TrafficEntry.value:type_name -> quorate.api.v1.VmTraffic
+	533, // 297: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
+	533, // 298: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
+	533, // 299: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
+	17,  // 300: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
+	19,  // 301: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
+	267, // 302: quorate.api.v1.LoginService.Login:input_type -> quorate.api.v1.LoginRequest
+	255, // 303: quorate.api.v1.AccountService.AccountList:input_type -> quorate.api.v1.AccountListRequest
+	257, // 304: quorate.api.v1.AccountService.AccountAdd:input_type -> quorate.api.v1.AccountAddRequest
+	258, // 305: quorate.api.v1.AccountService.AccountSet:input_type -> quorate.api.v1.AccountSetRequest
+	259, // 306: quorate.api.v1.AccountService.AccountRemove:input_type -> quorate.api.v1.AccountRemoveRequest
+	261, // 307: quorate.api.v1.AccountService.OwnAccount:input_type -> quorate.api.v1.OwnAccountRequest
+	263, // 308: quorate.api.v1.AccountService.OwnPasswordSet:input_type -> quorate.api.v1.OwnPasswordSetRequest
+	265, // 309: quorate.api.v1.AccountService.OwnSecondFactorSet:input_type -> quorate.api.v1.OwnSecondFactorSetRequest
+	271, // 310: quorate.api.v1.AccountService.DirectoryList:input_type -> quorate.api.v1.DirectoryListRequest
+	273, // 311: quorate.api.v1.AccountService.DirectorySet:input_type -> quorate.api.v1.DirectorySetRequest
+	274, // 312: quorate.api.v1.AccountService.DirectoryRemove:input_type -> quorate.api.v1.DirectoryRemoveRequest
+	276, // 313: quorate.api.v1.AccountService.DirectoryGrant:input_type -> quorate.api.v1.DirectoryGrantRequest
+	277, // 314: quorate.api.v1.AccountService.DirectoryLookup:input_type -> quorate.api.v1.DirectoryLookupRequest
+	279, // 315: quorate.api.v1.AccountService.DirectoryCheck:input_type -> quorate.api.v1.DirectoryCheckRequest
+	273, // 316: quorate.api.v1.AccountService.DirectoryProbe:input_type -> quorate.api.v1.DirectorySetRequest
+	282, // 317: quorate.api.v1.AccountService.SignInPolicyShow:input_type -> quorate.api.v1.SignInPolicyShowRequest
+	283, // 318: quorate.api.v1.AccountService.SignInPolicySet:input_type -> quorate.api.v1.SignInPolicySetRequest
+	285, // 319: quorate.api.v1.AccountService.SessionList:input_type -> quorate.api.v1.SessionListRequest
+	288, // 320: quorate.api.v1.AccountService.SessionEnd:input_type -> quorate.api.v1.SessionEndRequest
+	289, // 321: quorate.api.v1.AccountService.SignInReport:input_type -> quorate.api.v1.SignInReportRequest
+	22,  // 322: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
+	28,  // 323: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
+	30,  // 324: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
+	34,  // 325: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
+	38,  // 326: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
+	40,  // 327: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
+	42,  // 328: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
+	44,  // 329: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
+	46,  // 330: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
+	50,  // 331: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
+	53,  // 332: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
+	57,  // 333: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
+	48,  // 334: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
+	64,  // 335: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
+	81,  // 336: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
+	66,  // 337: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
+	490, // 338: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
+	493, // 339: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
+	361, // 340: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
+	374, // 341: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
+	376, // 342: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
+	370, // 343: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
+	188, // 344: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
+	130, // 345: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
+	165, // 346: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
+	141, // 347: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
+	302, // 348: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
+	304, // 349: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
+	180, // 350: quorate.api.v1.NodeService.ImportRead:input_type -> quorate.api.v1.ImportReadRequest
+	71,  // 351: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
+	73,  // 352: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
+	77,  // 353: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
+	78,  // 354: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
+	79,  // 355: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
+	106, // 356: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
+	108, // 357: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
+	112, // 358: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
+	190, // 359: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
+	115, // 360: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
+	117, // 361: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
+	118, // 362: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
+	186, // 363: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
+	192, // 364: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
+	194, // 365: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
+	197, // 366: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
+	200, // 367: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
+	203, // 368: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
+	213, // 369: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
+	328, // 370: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
+	330, // 371: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
+	332, // 372: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
+	335, // 373: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
+	217, // 374: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
+	219, // 375: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
+	221, // 376: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
+	224, // 377: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
+	338, // 378: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
+	339, // 379: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
+	96,  // 380: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
+	97,  // 381: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
+	100, // 382: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
+	103, // 383: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
+	91,  // 384: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
+	92,  // 385: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
+	93,  // 386: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
+	343, // 387: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
+	205, // 388: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
+	351, // 389: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
+	352, // 390: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
+	355, // 391: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
+	357, // 392: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
+	359, // 393: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
+	361, // 394: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
+	383, // 395: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
+	364, // 396: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
+	372, // 397: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
+	366, // 398: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
+	378, // 399: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
+	368, // 400: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
+	381, // 401: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
+	385, // 402: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
+	389, // 403: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
+	394, // 404: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
+	396, // 405: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
+	398, // 406: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
+	400, // 407: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
+	402, // 408: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
+	404, // 409: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
+	406, // 410: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
+	409, // 411: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
+	414, // 412: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
+	411, // 413: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
+	416, // 414: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
+	442, // 415: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
+	419, // 416: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
+	421, // 417: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
+	422, // 418: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
+	423, // 419: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
+	423, // 420: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
+	425, // 421: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
+	427, // 422: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
+	430, // 423: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
+	427, // 424: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
+	427, // 425: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
+	431, // 426: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
+	432, // 427: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
+	435, // 428: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
+	437, // 429: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
+	438, // 430: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
+	438, // 431: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
+	512, // 432: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
+	514, // 433: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
+	516, // 434: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
+	518, // 435: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
+	440, // 436: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
+	444, // 437: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
+	484, // 438: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
+	446, // 439: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
+	448, // 440: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
+	465, // 441: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
+	476, // 442: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
+	478, // 443: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
+	480, // 444: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
+	482, // 445: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
+	68,  // 446: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
+	486, // 447: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
+	486, // 448: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
+	488, // 449: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
+	487, // 450: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
+	493, // 451: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
+	496, // 452: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
+	498, // 453: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
+	501, // 454: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
+	156, // 455: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
+	158, // 456: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
+	158, // 457: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
+	122, // 458: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
+	124, // 459: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
+	125, // 460: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
+	127, // 461: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
+	135, // 462: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
+	137, // 463: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
+	138, // 464: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
+	139, // 465: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
+	144, // 466: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
+	146, // 467: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
+	150, // 468: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
+	153, // 469: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
+	160, // 470: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
+	161, // 471: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
+	163, // 472: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
+	169, // 473: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
+	172, // 474: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
+	173, // 475: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
+	175, // 476: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
+	176, // 477: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
+	177, // 478: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
+	183, // 479: quorate.api.v1.ClusterService.BackupUnlock:input_type -> quorate.api.v1.BackupUnlockRequest
+	178, // 480: quorate.api.v1.ClusterService.BackupAttach:input_type -> quorate.api.v1.BackupAttachRequest
+	147, // 481: quorate.api.v1.ClusterService.BackupReport:input_type -> quorate.api.v1.BackupReportRequest
+	148, // 482: quorate.api.v1.ClusterService.BackupReportSet:input_type -> quorate.api.v1.BackupReportSetRequest
+	508, // 483: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
+	504, // 484: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
+	506, // 485: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
+	311, // 486: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
+	229, // 487: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
+	231, // 488: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
+	235, // 489: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
+	237, // 490: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
+	238, // 491: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
+	242, // 492: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
+	244, // 493: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
+	246, // 494: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
+	247, // 495: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
+	248, // 496: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
+	250, // 497: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
+	251, // 498: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
+	291, // 499: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
+	293, // 500: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
+	295, // 501: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
+	297, // 502: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
+	300, // 503: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
+	306, // 504: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
+	310, // 505: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
+	87,  // 506: quorate.api.v1.InventoryService.VmInventory:input_type -> quorate.api.v1.VmInventoryRequest
+	84,  // 507: quorate.api.v1.InventoryService.VmUsage:input_type -> quorate.api.v1.VmUsageRequest
+	466, // 508: quorate.api.v1.UploadService.UploadBegin:input_type -> quorate.api.v1.MediumStart
+	470, // 509: quorate.api.v1.UploadService.UploadWrite:input_type -> quorate.api.v1.UploadWriteRequest
+	471, // 510: quorate.api.v1.UploadService.UploadFinish:input_type -> quorate.api.v1.UploadFinishRequest
+	472, // 511: quorate.api.v1.UploadService.UploadList:input_type -> quorate.api.v1.UploadListRequest
+	474, // 512: quorate.api.v1.UploadService.UploadCancel:input_type -> quorate.api.v1.UploadCancelRequest
+	1,   // 513: quorate.api.v1.RemovalService.NeedsShow:input_type -> quorate.api.v1.NeedsShowRequest
+	3,   // 514: quorate.api.v1.RemovalService.DiskRemove:input_type -> quorate.api.v1.DiskRemoveRequest
+	5,   // 515: quorate.api.v1.RemovalService.SanLogout:input_type -> quorate.api.v1.SanLogoutRequest
+	7,   // 516: quorate.api.v1.HealthService.ProblemAcknowledge:input_type -> quorate.api.v1.ProblemAcknowledgeRequest
+	8,   // 517: quorate.api.v1.HealthService.ProblemUnacknowledge:input_type -> quorate.api.v1.ProblemUnacknowledgeRequest
+	11,  // 518: quorate.api.v1.QuotaService.QuotaList:input_type -> quorate.api.v1.QuotaListRequest
+	13,  // 519: quorate.api.v1.QuotaService.QuotaSet:input_type -> quorate.api.v1.QuotaSetRequest
+	14,  // 520: quorate.api.v1.QuotaService.QuotaRemove:input_type -> quorate.api.v1.QuotaRemoveRequest
+	18,  // 521: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
+	20,  // 522: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
+	268, // 523: quorate.api.v1.LoginService.Login:output_type -> quorate.api.v1.LoginResponse
+	256, // 524: quorate.api.v1.AccountService.AccountList:output_type -> quorate.api.v1.AccountListResponse
+	254, // 525: quorate.api.v1.AccountService.AccountAdd:output_type -> quorate.api.v1.AccountInfo
+	254, // 526: quorate.api.v1.AccountService.AccountSet:output_type -> quorate.api.v1.AccountInfo
+	260, // 527: quorate.api.v1.AccountService.AccountRemove:output_type -> quorate.api.v1.AccountRemoveResponse
+	262, // 528: quorate.api.v1.AccountService.OwnAccount:output_type -> quorate.api.v1.OwnAccountResponse
+	264, // 529: quorate.api.v1.AccountService.OwnPasswordSet:output_type -> quorate.api.v1.OwnPasswordSetResponse
+	266, // 530: quorate.api.v1.AccountService.OwnSecondFactorSet:output_type -> quorate.api.v1.OwnSecondFactorSetResponse
+	272, // 531: quorate.api.v1.AccountService.DirectoryList:output_type -> quorate.api.v1.DirectoryListResponse
+	269, // 532: quorate.api.v1.AccountService.DirectorySet:output_type -> quorate.api.v1.DirectoryInfo
+	275, // 533: quorate.api.v1.AccountService.DirectoryRemove:output_type -> quorate.api.v1.DirectoryRemoveResponse
+	269, // 534: quorate.api.v1.AccountService.DirectoryGrant:output_type -> quorate.api.v1.DirectoryInfo
+	278, // 535: quorate.api.v1.AccountService.DirectoryLookup:output_type -> quorate.api.v1.DirectoryLookupResponse
+	280, // 536: quorate.api.v1.AccountService.DirectoryCheck:output_type -> quorate.api.v1.DirectoryCheckResponse
+	280, // 537: quorate.api.v1.AccountService.DirectoryProbe:output_type -> quorate.api.v1.DirectoryCheckResponse
+	284, // 538: quorate.api.v1.AccountService.SignInPolicyShow:output_type -> quorate.api.v1.SignInPolicyInfo
+	284, // 539: quorate.api.v1.AccountService.SignInPolicySet:output_type -> quorate.api.v1.SignInPolicyInfo
+	286, // 540: quorate.api.v1.AccountService.SessionList:output_type -> quorate.api.v1.SessionListResponse
+	286, // 541: quorate.api.v1.AccountService.SessionEnd:output_type -> quorate.api.v1.SessionListResponse
+	290, // 542: quorate.api.v1.AccountService.SignInReport:output_type -> quorate.api.v1.SignInReportResponse
+	23,  // 543: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
+	29,  // 544: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
+	32,  // 545: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
+	35,  // 546: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
+	39,  // 547: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
+	41,  // 548: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
+	43,  // 549: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
+	45,  // 550: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
+	47,  // 551: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
+	51,  // 552: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
+	54,  // 553: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
+	58,  // 554: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
+	49,  // 555: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
+	65,  // 556: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
+	82,  // 557: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
+	67,  // 558: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
+	491, // 559: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
+	494, // 560: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
+	362, // 561: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
+	375, // 562: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
+	377, // 563: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
+	371, // 564: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
+	189, // 565: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
+	131, // 566: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
+	166, // 567: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
+	142, // 568: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
+	303, // 569: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
+	305, // 570: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
+	181, // 571: quorate.api.v1.NodeService.ImportRead:output_type -> quorate.api.v1.ImportReadResponse
+	72,  // 572: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
+	74,  // 573: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
+	70,  // 574: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
+	70,  // 575: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
+	105, // 576: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
+	107, // 577: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
+	109, // 578: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
+	113, // 579: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
+	191, // 580: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
+	116, // 581: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
+	114, // 582: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
+	119, // 583: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
+	187, // 584: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
+	193, // 585: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
+	195, // 586: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
+	198, // 587: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
+	201, // 588: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
+	204, // 589: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
+	216, // 590: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
+	329, // 591: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
+	331, // 592: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
+	334, // 593: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
+	336, // 594: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
+	218, // 595: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
+	220, // 596: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
+	222, // 597: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
+	225, // 598: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
+	340, // 599: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
+	340, // 600: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
+	98,  // 601: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
+	98,  // 602: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
+	101, // 603: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
+	104, // 604: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
+	94,  // 605: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
+	94,  // 606: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
+	94,  // 607: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
+	344, // 608: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
+	206, // 609: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
+	354, // 610: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
+	353, // 611: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
+	356, // 612: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
+	358, // 613: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
+	360, // 614: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
+	362, // 615: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
+	384, // 616: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
+	365, // 617: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
+	373, // 618: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
+	367, // 619: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
+	379, // 620: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
+	369, // 621: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
+	382, // 622: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
+	388, // 623: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
+	391, // 624: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
+	395, // 625: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
+	397, // 626: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
+	399, // 627: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
+	401, // 628: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
+	403, // 629: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
+	405, // 630: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
+	407, // 631: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
+	410, // 632: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
+	415, // 633: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
+	412, // 634: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
+	417, // 635: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
+	443, // 636: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
+	420, // 637: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
+	418, // 638: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
+	418, // 639: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
+	418, // 640: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
+	418, // 641: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
+	426, // 642: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
+	429, // 643: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
+	424, // 644: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
+	424, // 645: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
+	424, // 646: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
+	433, // 647: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
+	433, // 648: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
+	436, // 649: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
+	434, // 650: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
+	439, // 651: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
+	510, // 652: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
+	513, // 653: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
+	515, // 654: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
+	517, // 655: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
+	519, // 656: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
+	441, // 657: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
+	445, // 658: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
+	485, // 659: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
+	447, // 660: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
+	460, // 661: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
+	468, // 662: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
+	477, // 663: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
+	479, // 664: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
+	481, // 665: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	483, // 666: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
+	69,  // 667: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
+	486, // 668: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
+	486, // 669: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
+	503, // 670: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	503, // 671: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	494, // 672: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
+	497, // 673: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
+	499, // 674: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
+	502, // 675: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
+	157, // 676: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
+	159, // 677: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
+	159, // 678: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
+	123, // 679: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
+	121, // 680: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
+	126, // 681: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
+	128, // 682: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
+	136, // 683: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
+	132, // 684: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
+	132, // 685: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
+	140, // 686: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
+	145, // 687: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
+	143, // 688: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
+	151, // 689: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
+	154, // 690: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
+	162, // 691: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
+	162, // 692: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
+	164, // 693: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
+	170, // 694: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
+	167, // 695: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
+	174, // 696: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
+	167, // 697: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
+	185, // 698: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
+	185, // 699: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
+	184, // 700: quorate.api.v1.ClusterService.BackupUnlock:output_type -> quorate.api.v1.BackupUnlockResponse
+	179, // 701: quorate.api.v1.ClusterService.BackupAttach:output_type -> quorate.api.v1.BackupAttachResponse
+	149, // 702: quorate.api.v1.ClusterService.BackupReport:output_type -> quorate.api.v1.BackupReportResponse
+	149, // 703: quorate.api.v1.ClusterService.BackupReportSet:output_type -> quorate.api.v1.BackupReportResponse
+	509, // 704: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
+	505, // 705: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
+	507, // 706: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
+	312, // 707: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
+	230, // 708: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
+	232, // 709: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
+	236, // 710: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
+	239, // 711: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
+	239, // 712: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
+	243, // 713: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
+	245, // 714: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
+	70,  // 715: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
+	70,  // 716: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
+	249, // 717: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
+	249, // 718: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
+	252, // 719: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
+	292, // 720: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
+	294, // 721: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
+	296, // 722: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
+	298, // 723: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
+	301, // 724: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
+	307, // 725: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
+	70,  // 726: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
+	88,  // 727: quorate.api.v1.InventoryService.VmInventory:output_type -> quorate.api.v1.VmInventoryResponse
+	85,  // 728: quorate.api.v1.InventoryService.VmUsage:output_type -> quorate.api.v1.VmUsageResponse
+	469, // 729: quorate.api.v1.UploadService.UploadBegin:output_type -> quorate.api.v1.UploadInfo
+	469, // 730: quorate.api.v1.UploadService.UploadWrite:output_type -> quorate.api.v1.UploadInfo
+	468, // 731: quorate.api.v1.UploadService.UploadFinish:output_type -> quorate.api.v1.MediaAddResponse
+	473, // 732: quorate.api.v1.UploadService.UploadList:output_type -> quorate.api.v1.UploadListResponse
+	475, // 733: quorate.api.v1.UploadService.UploadCancel:output_type -> quorate.api.v1.UploadCancelResponse
+	2,   // 734: quorate.api.v1.RemovalService.NeedsShow:output_type -> quorate.api.v1.NeedsShowResponse
+	4,   // 735: quorate.api.v1.RemovalService.DiskRemove:output_type -> quorate.api.v1.DiskRemoveResponse
+	6,   // 736: quorate.api.v1.RemovalService.SanLogout:output_type -> quorate.api.v1.SanLogoutResponse
+	212, // 737: quorate.api.v1.HealthService.ProblemAcknowledge:output_type -> quorate.api.v1.ProblemInfo
+	9,   // 738: quorate.api.v1.HealthService.ProblemUnacknowledge:output_type -> quorate.api.v1.ProblemUnacknowledgeResponse
+	12,  // 739: quorate.api.v1.QuotaService.QuotaList:output_type -> quorate.api.v1.QuotaListResponse
+	10,  // 740: quorate.api.v1.QuotaService.QuotaSet:output_type -> quorate.api.v1.QuotaInfo
+	15,  // 741: quorate.api.v1.QuotaService.QuotaRemove:output_type -> quorate.api.v1.QuotaRemoveResponse
+	521, // [521:742] is the sub-list for method output_type
+	300, // [300:521] is the sub-list for method input_type
+	300, // [300:300] is the sub-list for extension type_name
+	297, // [297:300] is the sub-list for extension extendee
+	0,   // [0:297] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_apipb_api_proto_init() }
@@ -38699,26 +39260,26 @@ func file_cluster_api_apipb_api_proto_init() {
 	if File_cluster_api_apipb_api_proto != nil {
 		return
 	}
-	file_cluster_api_apipb_api_proto_msgTypes[10].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[40].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[76].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[94].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[114].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[131].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[143].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[206].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[222].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[228].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[251].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[266].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[276].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[304].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[325].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[331].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[380].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[415].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[423].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[441].OneofWrappers = []any{
+	file_cluster_api_apipb_api_proto_msgTypes[13].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[43].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[79].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[97].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[117].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[134].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[146].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[213].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[229].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[235].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[258].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[273].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[283].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[311].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[332].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[338].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[387].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[422].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[430].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[448].OneofWrappers = []any{
 		(*VmChangeRequest_Set)(nil),
 		(*VmChangeRequest_AddDisk)(nil),
 		(*VmChangeRequest_SetDisk)(nil),
@@ -38728,22 +39289,22 @@ func file_cluster_api_apipb_api_proto_init() {
 		(*VmChangeRequest_SetCard)(nil),
 		(*VmChangeRequest_RemoveCard)(nil),
 	}
-	file_cluster_api_apipb_api_proto_msgTypes[442].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[443].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[447].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[451].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[482].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[494].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[511].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[449].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[450].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[454].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[458].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[489].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[501].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[518].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_apipb_api_proto_rawDesc), len(file_cluster_api_apipb_api_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   525,
+			NumMessages:   532,
 			NumExtensions: 3,
-			NumServices:   9,
+			NumServices:   10,
 		},
 		GoTypes:           file_cluster_api_apipb_api_proto_goTypes,
 		DependencyIndexes: file_cluster_api_apipb_api_proto_depIdxs,

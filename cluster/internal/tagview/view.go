@@ -98,6 +98,8 @@ func (v *View) Shows(msg proto.Message) bool {
 		return v.seesEvent(m)
 	case *apipb.GroupInfo:
 		return v.Sees(m.Name)
+	case *apipb.FindingInfo:
+		return m.OfVm && v.Sees(m.Subject)
 	case *apipb.TaskInfo:
 		return m.By == v.user || v.seesSince(m.Machine, m.BegunMs)
 	case *apipb.BackupJobInfo:
@@ -130,8 +132,11 @@ func (v *View) Filter(msg proto.Message) {
 		m.Peers = nil
 		m.Shortages = nil
 		m.Update = nil
+		m.Setup = nil
+		m.Promises = nil
+		m.Acknowledgements = nil
 		v.filterFields(m.ProtoReflect())
-		m.Problems = answer.Problems(m) // one problem may summarize many VMs
+		answer.Conclude(m) // one problem may summarize many VMs
 	case *apipb.ReplicaListResponse:
 		m.Peers = nil
 	case *apipb.BackupTargetListResponse:

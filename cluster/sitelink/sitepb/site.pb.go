@@ -217,11 +217,13 @@ func (x *Join) GetAddresses() []string {
 }
 
 type Standings struct {
-	state         protoimpl.MessageState       `protogen:"open.v1"`
-	Machines      []*clusterpb.ReplicaStanding `protobuf:"bytes,1,rep,name=machines,proto3" json:"machines,omitempty"`
-	MachineTypes  []string                     `protobuf:"bytes,2,rep,name=machine_types,json=machineTypes,proto3" json:"machine_types,omitempty"` // as in quorate.cluster.v1.Peer; earlier versions send none
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState             `protogen:"open.v1"`
+	Machines       []*clusterpb.ReplicaStanding       `protobuf:"bytes,1,rep,name=machines,proto3" json:"machines,omitempty"`
+	MachineTypes   []string                           `protobuf:"bytes,2,rep,name=machine_types,json=machineTypes,proto3" json:"machine_types,omitempty"`                                           // as in quorate.cluster.v1.Peer; earlier versions send none
+	Checks         map[string]*clusterpb.ReplicaCheck `protobuf:"bytes,3,rep,name=checks,proto3" json:"checks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by VM for which the sender is the standby
+	ChecksReplicas bool                               `protobuf:"varint,4,opt,name=checks_replicas,json=checksReplicas,proto3" json:"checks_replicas,omitempty"`                                    // as in quorate.cluster.v1.Peer
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Standings) Reset() {
@@ -266,6 +268,20 @@ func (x *Standings) GetMachineTypes() []string {
 		return x.MachineTypes
 	}
 	return nil
+}
+
+func (x *Standings) GetChecks() map[string]*clusterpb.ReplicaCheck {
+	if x != nil {
+		return x.Checks
+	}
+	return nil
+}
+
+func (x *Standings) GetChecksReplicas() bool {
+	if x != nil {
+		return x.ChecksReplicas
+	}
+	return false
 }
 
 type Answer struct {
@@ -809,10 +825,15 @@ const file_cluster_sitelink_sitepb_site_proto_rawDesc = "" +
 	"\x04Join\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\fR\x06secret\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
-	"\taddresses\x18\x03 \x03(\tR\taddresses\"q\n" +
+	"\taddresses\x18\x03 \x03(\tR\taddresses\"\xb7\x02\n" +
 	"\tStandings\x12?\n" +
 	"\bmachines\x18\x01 \x03(\v2#.quorate.cluster.v1.ReplicaStandingR\bmachines\x12#\n" +
-	"\rmachine_types\x18\x02 \x03(\tR\fmachineTypes\"\xd2\x01\n" +
+	"\rmachine_types\x18\x02 \x03(\tR\fmachineTypes\x12>\n" +
+	"\x06checks\x18\x03 \x03(\v2&.quorate.site.v1.Standings.ChecksEntryR\x06checks\x12'\n" +
+	"\x0fchecks_replicas\x18\x04 \x01(\bR\x0echecksReplicas\x1a[\n" +
+	"\vChecksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
+	"\x05value\x18\x02 \x01(\v2 .quorate.cluster.v1.ReplicaCheckR\x05value:\x028\x01\"\xd2\x01\n" +
 	"\x06Answer\x12\x18\n" +
 	"\arefusal\x18\x01 \x01(\tR\arefusal\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x128\n" +
@@ -867,7 +888,7 @@ func file_cluster_sitelink_sitepb_site_proto_rawDescGZIP() []byte {
 	return file_cluster_sitelink_sitepb_site_proto_rawDescData
 }
 
-var file_cluster_sitelink_sitepb_site_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_cluster_sitelink_sitepb_site_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_cluster_sitelink_sitepb_site_proto_goTypes = []any{
 	(*Request)(nil),                   // 0: quorate.site.v1.Request
 	(*Join)(nil),                      // 1: quorate.site.v1.Join
@@ -881,28 +902,32 @@ var file_cluster_sitelink_sitepb_site_proto_goTypes = []any{
 	(*Sums)(nil),                      // 9: quorate.site.v1.Sums
 	(*Chunk)(nil),                     // 10: quorate.site.v1.Chunk
 	(*Commit)(nil),                    // 11: quorate.site.v1.Commit
-	nil,                               // 12: quorate.site.v1.Base.SizesEntry
-	nil,                               // 13: quorate.site.v1.Moment.FilesEntry
-	(*clusterpb.ReplicaStanding)(nil), // 14: quorate.cluster.v1.ReplicaStanding
-	(*clusterpb.BackupPoint)(nil),     // 15: quorate.cluster.v1.BackupPoint
+	nil,                               // 12: quorate.site.v1.Standings.ChecksEntry
+	nil,                               // 13: quorate.site.v1.Base.SizesEntry
+	nil,                               // 14: quorate.site.v1.Moment.FilesEntry
+	(*clusterpb.ReplicaStanding)(nil), // 15: quorate.cluster.v1.ReplicaStanding
+	(*clusterpb.BackupPoint)(nil),     // 16: quorate.cluster.v1.BackupPoint
+	(*clusterpb.ReplicaCheck)(nil),    // 17: quorate.cluster.v1.ReplicaCheck
 }
 var file_cluster_sitelink_sitepb_site_proto_depIdxs = []int32{
 	1,  // 0: quorate.site.v1.Request.join:type_name -> quorate.site.v1.Join
 	2,  // 1: quorate.site.v1.Request.standings:type_name -> quorate.site.v1.Standings
 	4,  // 2: quorate.site.v1.Request.offer:type_name -> quorate.site.v1.Offer
-	14, // 3: quorate.site.v1.Standings.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	2,  // 4: quorate.site.v1.Answer.standings:type_name -> quorate.site.v1.Standings
-	15, // 5: quorate.site.v1.Answer.point:type_name -> quorate.cluster.v1.BackupPoint
-	5,  // 6: quorate.site.v1.Answer.base:type_name -> quorate.site.v1.Base
-	14, // 7: quorate.site.v1.Offer.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	12, // 8: quorate.site.v1.Base.sizes:type_name -> quorate.site.v1.Base.SizesEntry
-	13, // 9: quorate.site.v1.Moment.files:type_name -> quorate.site.v1.Moment.FilesEntry
-	7,  // 10: quorate.site.v1.Moment.disks:type_name -> quorate.site.v1.Disk
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	15, // 3: quorate.site.v1.Standings.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	12, // 4: quorate.site.v1.Standings.checks:type_name -> quorate.site.v1.Standings.ChecksEntry
+	2,  // 5: quorate.site.v1.Answer.standings:type_name -> quorate.site.v1.Standings
+	16, // 6: quorate.site.v1.Answer.point:type_name -> quorate.cluster.v1.BackupPoint
+	5,  // 7: quorate.site.v1.Answer.base:type_name -> quorate.site.v1.Base
+	15, // 8: quorate.site.v1.Offer.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	13, // 9: quorate.site.v1.Base.sizes:type_name -> quorate.site.v1.Base.SizesEntry
+	14, // 10: quorate.site.v1.Moment.files:type_name -> quorate.site.v1.Moment.FilesEntry
+	7,  // 11: quorate.site.v1.Moment.disks:type_name -> quorate.site.v1.Disk
+	17, // 12: quorate.site.v1.Standings.ChecksEntry.value:type_name -> quorate.cluster.v1.ReplicaCheck
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_cluster_sitelink_sitepb_site_proto_init() }
@@ -923,7 +948,7 @@ func file_cluster_sitelink_sitepb_site_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_sitelink_sitepb_site_proto_rawDesc), len(file_cluster_sitelink_sitepb_site_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -41,6 +41,8 @@ const (
 	UploadServiceName = "quorate.api.v1.UploadService"
 	// RemovalServiceName is the fully-qualified name of the RemovalService service.
 	RemovalServiceName = "quorate.api.v1.RemovalService"
+	// HealthServiceName is the fully-qualified name of the HealthService service.
+	HealthServiceName = "quorate.api.v1.HealthService"
 	// QuotaServiceName is the fully-qualified name of the QuotaService service.
 	QuotaServiceName = "quorate.api.v1.QuotaService"
 )
@@ -628,6 +630,12 @@ const (
 	// RemovalServiceSanLogoutProcedure is the fully-qualified name of the RemovalService's SanLogout
 	// RPC.
 	RemovalServiceSanLogoutProcedure = "/quorate.api.v1.RemovalService/SanLogout"
+	// HealthServiceProblemAcknowledgeProcedure is the fully-qualified name of the HealthService's
+	// ProblemAcknowledge RPC.
+	HealthServiceProblemAcknowledgeProcedure = "/quorate.api.v1.HealthService/ProblemAcknowledge"
+	// HealthServiceProblemUnacknowledgeProcedure is the fully-qualified name of the HealthService's
+	// ProblemUnacknowledge RPC.
+	HealthServiceProblemUnacknowledgeProcedure = "/quorate.api.v1.HealthService/ProblemUnacknowledge"
 	// QuotaServiceQuotaListProcedure is the fully-qualified name of the QuotaService's QuotaList RPC.
 	QuotaServiceQuotaListProcedure = "/quorate.api.v1.QuotaService/QuotaList"
 	// QuotaServiceQuotaSetProcedure is the fully-qualified name of the QuotaService's QuotaSet RPC.
@@ -7099,6 +7107,106 @@ func (UnimplementedRemovalServiceHandler) DiskRemove(context.Context, *connect.R
 
 func (UnimplementedRemovalServiceHandler) SanLogout(context.Context, *connect.Request[apipb.SanLogoutRequest]) (*connect.Response[apipb.SanLogoutResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RemovalService.SanLogout is not implemented"))
+}
+
+// HealthServiceClient is a client for the quorate.api.v1.HealthService service.
+type HealthServiceClient interface {
+	// ProblemAcknowledge marks a problem as known for a time, or changes that time and the reason.
+	ProblemAcknowledge(context.Context, *connect.Request[apipb.ProblemAcknowledgeRequest]) (*connect.Response[apipb.ProblemInfo], error)
+	// ProblemUnacknowledge removes an acknowledgement.
+	ProblemUnacknowledge(context.Context, *connect.Request[apipb.ProblemUnacknowledgeRequest]) (*connect.Response[apipb.ProblemUnacknowledgeResponse], error)
+}
+
+// NewHealthServiceClient constructs a client for the quorate.api.v1.HealthService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewHealthServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) HealthServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	healthServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("HealthService").Methods()
+	return &healthServiceClient{
+		problemAcknowledge: connect.NewClient[apipb.ProblemAcknowledgeRequest, apipb.ProblemInfo](
+			httpClient,
+			baseURL+HealthServiceProblemAcknowledgeProcedure,
+			connect.WithSchema(healthServiceMethods.ByName("ProblemAcknowledge")),
+			connect.WithClientOptions(opts...),
+		),
+		problemUnacknowledge: connect.NewClient[apipb.ProblemUnacknowledgeRequest, apipb.ProblemUnacknowledgeResponse](
+			httpClient,
+			baseURL+HealthServiceProblemUnacknowledgeProcedure,
+			connect.WithSchema(healthServiceMethods.ByName("ProblemUnacknowledge")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// healthServiceClient implements HealthServiceClient.
+type healthServiceClient struct {
+	problemAcknowledge   *connect.Client[apipb.ProblemAcknowledgeRequest, apipb.ProblemInfo]
+	problemUnacknowledge *connect.Client[apipb.ProblemUnacknowledgeRequest, apipb.ProblemUnacknowledgeResponse]
+}
+
+// ProblemAcknowledge calls quorate.api.v1.HealthService.ProblemAcknowledge.
+func (c *healthServiceClient) ProblemAcknowledge(ctx context.Context, req *connect.Request[apipb.ProblemAcknowledgeRequest]) (*connect.Response[apipb.ProblemInfo], error) {
+	return c.problemAcknowledge.CallUnary(ctx, req)
+}
+
+// ProblemUnacknowledge calls quorate.api.v1.HealthService.ProblemUnacknowledge.
+func (c *healthServiceClient) ProblemUnacknowledge(ctx context.Context, req *connect.Request[apipb.ProblemUnacknowledgeRequest]) (*connect.Response[apipb.ProblemUnacknowledgeResponse], error) {
+	return c.problemUnacknowledge.CallUnary(ctx, req)
+}
+
+// HealthServiceHandler is an implementation of the quorate.api.v1.HealthService service.
+type HealthServiceHandler interface {
+	// ProblemAcknowledge marks a problem as known for a time, or changes that time and the reason.
+	ProblemAcknowledge(context.Context, *connect.Request[apipb.ProblemAcknowledgeRequest]) (*connect.Response[apipb.ProblemInfo], error)
+	// ProblemUnacknowledge removes an acknowledgement.
+	ProblemUnacknowledge(context.Context, *connect.Request[apipb.ProblemUnacknowledgeRequest]) (*connect.Response[apipb.ProblemUnacknowledgeResponse], error)
+}
+
+// NewHealthServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewHealthServiceHandler(svc HealthServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	healthServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("HealthService").Methods()
+	healthServiceProblemAcknowledgeHandler := connect.NewUnaryHandler(
+		HealthServiceProblemAcknowledgeProcedure,
+		svc.ProblemAcknowledge,
+		connect.WithSchema(healthServiceMethods.ByName("ProblemAcknowledge")),
+		connect.WithHandlerOptions(opts...),
+	)
+	healthServiceProblemUnacknowledgeHandler := connect.NewUnaryHandler(
+		HealthServiceProblemUnacknowledgeProcedure,
+		svc.ProblemUnacknowledge,
+		connect.WithSchema(healthServiceMethods.ByName("ProblemUnacknowledge")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/quorate.api.v1.HealthService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case HealthServiceProblemAcknowledgeProcedure:
+			healthServiceProblemAcknowledgeHandler.ServeHTTP(w, r)
+		case HealthServiceProblemUnacknowledgeProcedure:
+			healthServiceProblemUnacknowledgeHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedHealthServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedHealthServiceHandler struct{}
+
+func (UnimplementedHealthServiceHandler) ProblemAcknowledge(context.Context, *connect.Request[apipb.ProblemAcknowledgeRequest]) (*connect.Response[apipb.ProblemInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.HealthService.ProblemAcknowledge is not implemented"))
+}
+
+func (UnimplementedHealthServiceHandler) ProblemUnacknowledge(context.Context, *connect.Request[apipb.ProblemUnacknowledgeRequest]) (*connect.Response[apipb.ProblemUnacknowledgeResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.HealthService.ProblemUnacknowledge is not implemented"))
 }
 
 // QuotaServiceClient is a client for the quorate.api.v1.QuotaService service.

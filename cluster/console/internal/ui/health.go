@@ -39,6 +39,10 @@ func (p Page) Worst(well string, kinds ...string) Health {
 	if len(all) == 0 {
 		return Health{Sign: "well", Title: well}
 	}
+	if all[0].Acknowledged != nil { // they come last
+		listed := all[:min(maxProblems, len(all))]
+		return Health{Sign: "risk", Title: p.T("All problems are acknowledged."), More: listed, Unlisted: len(all) - len(listed)}
+	}
 	first, more := all[0], all[1:]
 	h := Health{Sign: "risk", Title: i18n.Sentence(p.ReportedText(first.CodedText.Text(first.Text)))}
 	h.Advise(p.ProblemAdvice(first))
@@ -50,6 +54,26 @@ func (p Page) Worst(well string, kinds ...string) Health {
 		h.Sign = "bad"
 	}
 	return h
+}
+
+// Verdict returns the banner for the whole cluster.
+func (p Page) Verdict() Health {
+	switch {
+	case p.Status.Verdict == "unconfirmed":
+		h := Health{Sign: "busy", Title: p.T("No new problem is known, but not everything is confirmed yet.")}
+		for _, notice := range p.Status.Unconfirmed[:min(maxProblems, len(p.Status.Unconfirmed))] {
+			h.Texts = append(h.Texts, i18n.Sentence(p.ReportedText(notice.CodedText.Text(notice.Text))))
+		}
+		return h
+	case len(p.Status.Setup) > 0:
+		return p.Worst(p.T("Everything is healthy, but the setup is not complete."))
+	}
+	return p.Worst(p.T("Everything is healthy. Nothing to do."))
+}
+
+// NoticeButtons returns the buttons for the command that a notice names.
+func (p Page) NoticeButtons(notice *apipb.NoticeInfo) []Opener {
+	return p.remedyButtons(notice.CodedText.Text(notice.Text).Message(), "")
 }
 
 // Advise puts the advice for the banner's problem or event into it.

@@ -22,7 +22,7 @@ var sections = []struct {
 	name   i18n.Phrase
 	places []place
 }{
-	{i18n.Say("Summary"), []place{{path: "/", name: i18n.Say("Summary")}}},
+	{i18n.Say("Summary"), []place{{path: "/", name: i18n.Say("Summary"), below: []string{"/promises"}}}},
 	{i18n.Say("VMs"), []place{
 		{path: "/machines", name: i18n.Say("VMs"), below: []string{"/machine", "/screen", "/serial"}},
 		{path: "/media", name: i18n.Say("Media")},

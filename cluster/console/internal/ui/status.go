@@ -15,10 +15,10 @@ import (
 // SignOf returns the status icon for a state, or "" for a normal state.
 func SignOf(state string) string {
 	switch state {
-	case "starting", "stopping", "saving", "draining", "joining", "pending", "closing", "cancelling", "first-copy", "leaving":
+	case "starting", "stopping", "saving", "draining", "joining", "pending", "closing", "cancelling", "first-copy", "leaving", "unconfirmed":
 		return "busy"
 	case "unmonitored", "quarantined", "drained", "redirected", "path-lost", "maintenance", "silent", "partitioned", "removing",
-		"late", "missed", "unreached":
+		"late", "missed", "unreached", "unusable", "acknowledged", "broken":
 		return "risk"
 	case "down", "fencing", "failed", "paused", "lost", "unavailable", "fenced", "conflict":
 		return "bad"

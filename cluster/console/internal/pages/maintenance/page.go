@@ -12,7 +12,7 @@ import (
 
 // maintenancePage has the actions that affect the whole cluster: disarming, a shutdown, and rolling updates.
 func maintenancePage(a ui.Request) error {
-	a.Health = a.Worst(a.T("No maintenance is in progress."), "disarmed", "shutdown", "update")
+	a.Health = a.Worst(a.T("No maintenance is in progress."), "disarmed", "shutdown", "update", "maintenance")
 	if a.Health.Sign == "well" && a.Status.Update != nil {
 		a.Health = ui.Health{Sign: "busy", Title: a.T("An update is in progress.")}
 	}

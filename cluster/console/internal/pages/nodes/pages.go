@@ -11,7 +11,9 @@ import (
 )
 
 // nodeProblems are the kinds of the problems of a node.
-var nodeProblems = []string{"node", "capacity", "version", "watchdog", "disk", "kvm"}
+var nodeProblems = []string{
+	"node", "capacity", "version", "watchdog", "disk", "kvm", "checks", "certificate", "system-disk", "time", "record",
+}
 
 // nodeRow is a node in the list, with the totals of its VMs.
 type nodeRow struct {

@@ -13,7 +13,12 @@ var templates embed.FS
 // Section lists what the package adds to the console.
 var Section = ui.Section{
 	Views: map[string]ui.View{
-		"/{$}": {File: "summary.html", Build: summary},
+		"/{$}":      {File: "summary.html", Build: summary},
+		"/promises": {Build: promisesPage},
+	},
+	Wizards: map[string]ui.Wizard{
+		"acknowledge":   acknowledgeProblem,
+		"unacknowledge": unacknowledgeProblem,
 	},
 	Templates: templates,
 }

@@ -25,6 +25,7 @@ type summaryView struct {
 	Events  []*apipb.Event
 	Moves   []*migrations.Progress
 	Backups *backups.Summary
+	Setup   *ui.Panel // nil if nothing is left to set up
 }
 
 // Limits on the stopped VMs, migrations and events that the summary lists.
@@ -38,7 +39,7 @@ const (
 const movesTime = 2 * time.Second
 
 func summary(a ui.Request) error {
-	a.Health = a.Worst(a.T("Everything is healthy. Nothing to do."))
+	a.Health = a.Verdict()
 	switch {
 	case a.Health.Sign == "bad": // offer no wizards: fixing the problem comes first
 	case len(a.Status.Volumes) == 0:
@@ -73,6 +74,10 @@ func summary(a ui.Request) error {
 	// Ignore errors: the summary is needed most when something fails.
 	if all, err := a.Latest(func(*apipb.Event) bool { return true }); err == nil {
 		v.Events = all[:min(maxLatest, len(all))]
+	}
+	if len(a.Status.Setup) > 0 {
+		setup := setupPanel(a)
+		v.Setup = &setup
 	}
 	v.Backups = backups.Summarize(a)
 	if moving && !a.Status.Stale {

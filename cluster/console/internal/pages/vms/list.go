@@ -99,7 +99,7 @@ func machines(a ui.Request) error {
 		}
 	}
 	v.listUnmanaged(a, inventory)
-	a.Health = a.Worst(a.T("%d VMs", v.All), "machine")
+	a.Health = a.Worst(a.T("%d VMs", v.All), "machine", "files", "failover")
 	if v.Find != "" {
 		a.Health = ui.Health{Sign: "well", Title: a.T("%d of %d VMs", v.Found, v.All)}
 		v.Others = othersNamed(a.Page, v.Find)

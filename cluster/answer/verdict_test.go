@@ -1,0 +1,182 @@
+package answer
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/promise"
+	"quorate/internal/catalog"
+	"quorate/resources"
+)
+
+var verdictNow = time.Date(2027, time.March, 1, 12, 0, 0, 0, time.UTC)
+
+// wellCluster has two nodes, and on the first a VM that is backed up and replicated. All evidence is there.
+func wellCluster() *pb.State {
+	now := verdictNow.UnixMilli()
+	s := &pb.State{
+		Cluster: &pb.Cluster{Name: "c", Format: cluster.Format, Trust: &pb.Trust{}}, Quorum: &pb.Quorum{}, Nodes: map[uint64]*pb.Node{},
+		Volumes: map[string]*pb.Volume{"V": {Name: "V", Coordinator: 1, Status: map[uint64]*pb.VolumeStatus{}}},
+		Groups:  map[string]*pb.Group{"web": runningVM("web")},
+
+		BackupTargets:   map[string]*pb.BackupTarget{"nas": {Name: "nas"}},
+		BackupSchedules: map[string]*pb.BackupSchedule{"daily": {Name: "daily", Target: "nas", EveryMs: 86_400_000, SinceMs: now}},
+		Peers:           map[string]*pb.Peer{"far": {Name: "far", ChecksReplicas: new(true)}},
+		Replicas: map[string]*pb.Replica{"web": {
+			Machine: "web", Peer: "far", Role: pb.ReplicaRole_REPLICA_ROLE_PRIMARY, EveryMs: 300_000, SinceMs: now, Generation: 2,
+			Point: &pb.BackupPoint{AtMs: now}, Check: &pb.ReplicaCheck{Generation: 2},
+		}},
+	}
+	for id, name := range map[uint64]string{1: "s1", 2: "s2"} {
+		found := &pb.NodeFindings{Targets: []*pb.TargetCheck{{Name: "nas"}}}
+		s.Nodes[id] = &pb.Node{
+			Id: id, Name: name, State: pb.NodeState_NODE_STATE_UP, Epoch: 3, Checks: &pb.NodeChecks{Epoch: 3, Found: found, HadTimeSource: true},
+			Facts: &pb.NodeFacts{MemoryMib: 4096, Bridges: &pb.Bridges{}, Hardware: &pb.Hardware{}},
+		}
+		s.Volumes["V"].Status[id] = &pb.VolumeStatus{State: "direct"}
+	}
+	return s
+}
+
+func runningVM(name string) *pb.Group {
+	return &pb.Group{
+		Name: name, Type: cluster.TypeVM, Volume: "V", Owner: 1, MemoryMib: 2048, Desire: pb.Desire_DESIRE_STARTED, Check: &pb.MachineCheck{},
+		Status:  &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_ONLINE, Node: 1},
+		Backups: &pb.Backups{Latest: map[string]*pb.BackupPoint{"nas": {Id: "p1", AtMs: verdictNow.UnixMilli()}}},
+	}
+}
+
+func judged(s *pb.State, now time.Time) *apipb.StatusResponse {
+	status := &apipb.StatusResponse{Quorum: &apipb.QuorumInfo{State: "ok"}}
+	AddObjects(status, s, nil, now)
+	AddVerdict(status, s, now)
+	return status
+}
+
+func TestEachFaultBreaksItsPromise(t *testing.T) {
+	if status := judged(wellCluster(), verdictNow); status.Verdict != healthy {
+		t.Fatalf("the verdict without a fault is %s: %v %v", status.Verdict, status.Problems, status.Unconfirmed)
+	}
+	type objects struct {
+		s       *pb.State
+		web     *pb.Group
+		s1, s2  *pb.Node
+		found   *pb.NodeFindings // of s2
+		replica *pb.Replica
+	}
+	inAWeek := verdictNow.Add(7 * 24 * time.Hour).UnixMilli()
+	onlyOnFirst := func(o objects) {
+		o.s1.Checks.Found.Files, o.found.Files = map[string]bool{"/iso": true}, map[string]bool{"/iso": false}
+	}
+	for _, c := range []struct {
+		promise, state, words string
+		fault                 func(objects)
+	}{
+		{"failover", broken, "MiB", func(o objects) { o.s2.Facts.MemoryMib = 1024 }},
+		{"failover", broken, "could not start on another node", func(o objects) {
+			o.s2.Facts.MemoryMib, o.s.Groups["db"] = 3000, runningVM("db") // each fits, but not both
+		}},
+		{"failover", broken, "ovmf", func(o objects) {
+			o.web.Cards, o.s1.Facts.Hardware.Emulated = &pb.Cards{Hardware: []string{resources.HardwareUEFI}}, []string{resources.HardwareUEFI}
+		}},
+		{"failover", broken, "br9", func(o objects) {
+			o.web.Cards, o.s1.Facts.Bridges.Bridges = &pb.Cards{Networks: []string{"br9"}}, []*pb.Bridge{{Name: "br9"}}
+		}},
+		{"failover", broken, "s2 lacks the file /iso", func(o objects) {
+			onlyOnFirst(o)
+			o.web.Check.Files = []string{"/iso"}
+		}},
+		{"failover", broken, "again on the same node", func(o objects) {
+			o.web.Check.Files = []string{"/iso"}
+			o.s1.Checks.Found.Files, o.found.Files = map[string]bool{"/iso": false}, map[string]bool{"/iso": true}
+		}},
+		{"failover", broken, "ISO image of web", func(o objects) {
+			onlyOnFirst(o)
+			o.web.Check.Medium = "/iso"
+		}},
+		{"failover", broken, "CPU model Future", func(o objects) {
+			o.web.Check.CpuModel = "Future"
+			o.s1.Checks.Found.CpuModels, o.found.CpuModels = map[string]bool{"Future": true}, map[string]bool{"Future": false}
+		}},
+		{"failover", unconfirmed, "has not finished", func(o objects) { o.web.Check.Files = []string{"/iso"} }},
+		{"failover", unconfirmed, "s2 has not finished", func(o objects) { o.s2.Epoch++ }},
+		{"failover", unconfirmed, "s2 has stopped reporting", func(o objects) { o.s2.Checks.Expired = true }},
+		{"nodes", broken, "format", func(o objects) { o.s.Cluster.Format = 16 }},
+		{"nodes", broken, "s2 is drained", func(o objects) { o.s2.Drain = &pb.Drain{DoneMs: 1} }},
+		{"vms", broken, "web could not start: gone", func(o objects) { o.web.Check.Fault = "gone" }},
+		{"vms", unconfirmed, "files of web", func(o objects) { o.web.Check = nil }},
+		{"storage", broken, "s2 reports: no LUN", func(o objects) { o.s.Volumes["V"].Status[2] = &pb.VolumeStatus{Reason: "no LUN"} }},
+		{"networks", broken, "br9", func(o objects) {
+			o.s.VirtualNetworks = map[string]*pb.VirtualNetwork{"lan": {Name: "lan", Bridge: "br9"}}
+		}},
+		{"backups", unconfirmed, "first backup of web", func(o objects) { o.web.Backups = nil }},
+		{"backups", broken, "s2 reports: stale handle", func(o objects) { o.found.Targets[0].Fault = "stale handle" }},
+		{"backups", broken, "nas lacks p1", func(o objects) { o.s1.Checks.Found.Targets[0].LostPoints = map[string]string{"web": "p1"} }},
+		{"backups", broken, "checksum", func(o objects) {
+			o.web.Backups.Checks = map[string]*pb.BackupCheck{"nas": {Point: "p1", Fault: "checksum"}}
+		}},
+		{"replicas", broken, "no bridge", func(o objects) { o.replica.Check.Fault = "no bridge" }},
+		{"replicas", broken, "earlier release", func(o objects) { o.s.Peers["far"].ChecksReplicas = new(false) }},
+		{"replicas", unconfirmed, "replica of web", func(o objects) { o.replica.Generation++ }},
+		{"notifications", broken, "550", func(o objects) {
+			o.s.Notify = map[string]*pb.NotifyTarget{"ops": {Name: "ops", Progress: &pb.NotifyProgress{Failing: "550"}}}
+		}},
+		{"certificates", broken, "2027-03-08", func(o objects) { o.found.Certificates = []*pb.CertificateCheck{{UntilMs: inAWeek}} }},
+		{"certificates", broken, "of script", func(o objects) {
+			o.s.Cluster.Trust.Administrators = []*pb.Administrator{{User: "script", UntilMs: inAWeek}}
+		}},
+		{"space", broken, "system disk of s2", func(o objects) { o.found.SystemDiskPercent = 95 }},
+		{"space", broken, "nas is nearly full", func(o objects) { o.found.Targets[0].Percent = 91 }},
+		{"time", broken, "s2 has lost its time source", func(o objects) { o.found.TimeFault = "no server" }},
+		{"time", broken, "behind", func(o objects) { o.s2.Checks.ClockAheadMs = -600_000 }},
+		{"record", broken, "no space", func(o objects) { o.found.RecordFault = "no space" }},
+		{"record", broken, "refused", func(o objects) { o.found.SyslogFault = "refused" }},
+	} {
+		s := wellCluster()
+		c.fault(objects{s, s.Groups["web"], s.Nodes[1], s.Nodes[2], s.Nodes[2].Checks.Found, s.Replicas["web"]})
+		status := judged(s, verdictNow)
+		var texts []string
+		for _, p := range status.Problems {
+			texts = append(texts, p.Text)
+		}
+		for _, notice := range status.Unconfirmed {
+			texts = append(texts, notice.Text)
+		}
+		state := status.Promises[slices.IndexFunc(status.Promises, func(p *apipb.PromiseInfo) bool { return p.Name == c.promise })].State
+		if status.Verdict == healthy || state != c.state || !strings.Contains(strings.Join(texts, "\n"), c.words) {
+			t.Errorf("want %s to be %s, with %q; it is %s, and the verdict is %s: %q", c.promise, c.state, c.words, state, status.Verdict, texts)
+		}
+	}
+}
+
+func TestEachKindOfProblemBreaksAPromise(t *testing.T) {
+	for _, code := range catalog.Codes() {
+		if e := catalog.Lookup(code); e.Means != "" && e.Sentence != "" && promise.OfKind(e.Kind) == "" {
+			t.Errorf("the kind %s of the problem %s belongs to no promise: add it to promise.All", e.Kind, code)
+		}
+	}
+}
+
+func TestAcknowledgementEndsWithItsTimeAndWhenTheProblemSpreads(t *testing.T) {
+	s := wellCluster()
+	s.Nodes[1].Facts.MemoryMib, s.Nodes[2].Facts.MemoryMib = 8192, 1024
+	id := judged(s, verdictNow).Problems[0].Id
+	s.Acknowledgements = []*pb.Acknowledgement{{Problem: id, AtMs: verdictNow.UnixMilli(), ForMs: time.Minute.Milliseconds()}}
+	s.Nodes[2].Facts.MemoryMib = 512 // only the figures in its reason change
+	for after, want := range map[time.Duration]bool{0: true, time.Minute: false, -24 * time.Hour: false} {
+		status := judged(s, verdictNow.Add(after))
+		i := slices.IndexFunc(status.Problems, func(p *apipb.ProblemInfo) bool { return p.Id == id })
+		if got := status.Problems[i].Acknowledged != nil; got != want || (status.Verdict == acknowledged) != want {
+			t.Errorf("%v after the acknowledgement it counts: %v, with the verdict %s; want %v", after, got, status.Verdict, want)
+		}
+	}
+	s.Groups["db"] = runningVM("db")
+	if status := judged(s, verdictNow); status.Verdict != Weak {
+		t.Errorf("with a second VM in trouble the verdict is %s, want a warning: %v", status.Verdict, status.Problems)
+	}
+}

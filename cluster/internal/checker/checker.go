@@ -1,0 +1,126 @@
+// Package checker collects a node's evidence for the cluster's verdict, and reports it: whether the files of its VMs are there, whether it
+// has what other VMs need, its backup targets, certificates, clock and system disk, and on the leader whether the replicas could start.
+//
+// cluster/node runs it, and cluster/internal/promise judges the reports. Each check runs by itself, so one that hangs delays no other, and
+// is reported as a fault. Nothing is changed on volumes or targets.
+package checker
+
+import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/evidence"
+	"quorate/cluster/member"
+)
+
+const (
+	// localEvery is the interval of checks on this node and its volumes, and remoteEvery that of checks which cost more.
+	localEvery  = 10 * time.Second
+	remoteEvery = time.Minute
+	// idleEvery is the longest time between two passes, and passPause the shortest.
+	idleEvery = time.Second
+	passPause = 100 * time.Millisecond
+	// wrongClockRenewal is the interval of reports while this node's clock differs from the leader's, who compares them at each report.
+	wrongClockRenewal = 30 * time.Second
+	// clockStep is the change of the wall clock that is reported at once.
+	clockStep = time.Minute
+)
+
+// Options connect a checker to the rest of clusterd.
+type Options struct {
+	// Leads reports whether this node is the leader.
+	Leads func() bool
+	// RecordFaults returns why this node cannot write its record of changes, and why it cannot send that to syslog.
+	RecordFaults func() (record, syslog string)
+}
+
+type checker struct {
+	Options
+	m      *member.Member
+	probes *probes
+	// reported is when this process last committed a report.
+	reported time.Time
+}
+
+// Run checks and reports until the member stops.
+func Run(m *member.Member, o Options) {
+	c := &checker{Options: o, m: m, probes: newProbes(m.Ctx)}
+	idle := time.NewTicker(idleEvery)
+	defer idle.Stop()
+	for {
+		changed := m.DB.Next()
+		c.pass()
+		select {
+		case <-m.Ctx.Done():
+			return
+		case <-time.After(passPause):
+		}
+		select {
+		case <-m.Ctx.Done():
+		case <-changed:
+		case <-c.probes.finished:
+		case <-idle.C:
+		}
+	}
+}
+
+// pass starts the checks that are due, and commits the results that the database lacks.
+func (c *checker) pass() {
+	var commands []*pb.Command
+	leads := c.Leads()
+	c.m.DB.View(func(s *pb.State) {
+		self := s.Nodes[c.m.ID.NodeID]
+		if self.GetState() != pb.NodeState_NODE_STATE_UP || cluster.FormatOf(s) < evidence.Format {
+			return
+		}
+		if report := c.report(s, self); report != nil {
+			commands = append(commands, &pb.Command{Kind: &pb.Command_ChecksReport{ChecksReport: report}})
+		}
+		if leads {
+			commands = append(commands, c.replicaReports(s)...)
+		}
+	})
+	c.probes.forgetUnused()
+	for _, command := range commands {
+		if err := c.propose(command); err != nil {
+			c.m.Log.Debug("the checks were not reported", zap.Error(err))
+		} else if command.GetChecksReport() != nil {
+			c.reported = time.Now()
+		}
+	}
+}
+
+// propose gives the database its own copy, since the results stay in use.
+func (c *checker) propose(command *pb.Command) error {
+	ctx, cancel := context.WithTimeout(c.m.Ctx, localEvery)
+	defer cancel()
+	_, err := c.m.Propose(ctx, proto.CloneOf(command))
+	return err
+}
+
+// report returns this node's report if it has news or must be renewed.
+func (c *checker) report(s *pb.State, self *pb.Node) *pb.ChecksReport {
+	machines := c.changedMachines(s)
+	found := c.nodeFindings(s)
+	if found == nil {
+		return nil
+	}
+	last := self.Checks
+	isCurrent := last.GetEpoch() == self.Epoch && !last.GetExpired() && proto.Equal(last.GetFound(), found)
+	if isCurrent && len(machines) == 0 && !c.renewalIsDue(last) {
+		return nil
+	}
+	return &pb.ChecksReport{Node: self.Id, Epoch: self.Epoch, Found: found, Machines: machines}
+}
+
+func (c *checker) renewalIsDue(last *pb.NodeChecks) bool {
+	now := time.Now()
+	age := now.Sub(c.reported)
+	step := now.Round(0).Sub(c.reported.Round(0)) - age // Round(0) leaves only the wall clock
+	return age >= evidence.RenewEvery || step.Abs() >= clockStep || last.GetClockAheadMs() != 0 && age >= wrongClockRenewal
+}
