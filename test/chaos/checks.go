@@ -143,14 +143,18 @@ func (r *run) startAll(ctx context.Context) error {
 		}
 		started = append(started, vm)
 	}
-	return errors.Join(append(errs, rig.Eventually(ctx, time.Minute, func() error {
-		for _, vm := range started {
+	return errors.Join(append(errs, r.awaitWrites(ctx, started, since))...)
+}
+
+func (r *run) awaitWrites(ctx context.Context, vms []vmInfo, since instant) error {
+	return rig.Eventually(ctx, time.Minute, func() error {
+		for _, vm := range vms {
 			if !r.history.wroteSince(vm.id(), since) {
 				return fmt.Errorf("the guest of %s does not write", vm.Name)
 			}
 		}
 		return nil
-	}))...)
+	})
 }
 
 var guestName = regexp.MustCompile(`\x00guest=([^,\x00]+)`)

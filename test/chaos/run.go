@@ -181,6 +181,7 @@ func (r *run) playRound(ctx context.Context, round uint64) {
 	}
 	r.check(ctx, "cannot-be-deleted", func(ctx context.Context) error { return r.deleteVMs(ctx, forked) })
 	r.check(ctx, "does-not-run", r.startAll)
+	r.check(ctx, "verdict-untrue", func(ctx context.Context) error { return r.tryVerdict(ctx, random(r.admins+1)) })
 	r.report(r.history.judgeDisks(forked))
 	soon := func(check func(context.Context) error) func(context.Context) error {
 		return func(ctx context.Context) error {

@@ -54,6 +54,9 @@ func (w *world) initialConfig(do func(*pb.Command)) {
 	if w.isShort() {
 		groups, wanted = 4*len(w.nodes), 1
 	}
+	if w.triesVerdict() {
+		groups, wanted = 3*len(w.nodes), len(w.nodes)
+	}
 	for i := range groups {
 		v := w.volumes[w.e.rand.IntN(len(w.volumes))]
 		owner := w.nodes[w.e.rand.IntN(len(w.nodes))].id
@@ -226,6 +229,8 @@ func (a *admin) doToCluster(c *clusterd, deed string) {
 		a.disarm(c)
 	case "power":
 		a.power(c)
+	case "file":
+		a.toggleFile(c.n)
 	case "reserve":
 		a.reserve(c)
 	case "balance":
@@ -275,6 +280,10 @@ func (a *admin) wish(c *clusterd, client int, g string) {
 	if a.w.e.chance(4) {
 		want = pb.Desire_DESIRE_STOPPED
 	}
+	a.desire(c, client, g, want)
+}
+
+func (a *admin) desire(c *clusterd, client int, g string, want pb.Desire) {
 	i := a.w.checks.history.begin(client, wish{group: g, in: c.incarnation, write: true, value: want})
 	res, err := c.propose(&pb.Command{
 		Kind: &pb.Command_GroupDesire{GroupDesire: &pb.GroupDesire{Name: g, Desire: want, Hard: a.w.e.chance(2)}},

@@ -44,6 +44,7 @@ type checks struct {
 	reserve   reserveCheck
 	hardware  hardwareCheck
 	layers    layerCheck
+	verdict   verdictCheck
 
 	acknowledged acknowledgedCheck
 }
@@ -71,6 +72,7 @@ func (c *checks) init() {
 		w: w, points: map[string][]protection.Point{}, stored: map[uint64]string{}, queued: map[uint64]time.Duration{}, jobs: map[string]uint64{},
 	}
 	c.claims = claimCheck{w: w}
+	c.verdict = verdictCheck{w: w}
 	c.save = saveCheck{w: w}
 	c.drain = drainCheck{
 		w: w, drained: map[[2]uint64]bool{}, volumes: map[inGroup]uint64{}, owners: map[inGroup]uint64{}, seen: map[uint64]bool{},

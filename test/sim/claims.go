@@ -86,7 +86,7 @@ func (c *claimCheck) left(s *pb.State) string {
 
 // needsClaims reports whether the theme needs a database of today's format from its beginning.
 func (w *world) needsClaims() bool {
-	return w.opt.Theme == claimsTheme.name || w.opt.Theme == fillsTheme.name
+	return w.opt.Theme == claimsTheme.name || w.opt.Theme == fillsTheme.name || w.triesVerdict()
 }
 
 // switchPower starts a VM or cuts its power, and records that in the history of desired states.

@@ -96,6 +96,9 @@ func (c *clusterd) start() {
 		panic(err)
 	}
 	c.n.every(c.p, describeInterval, c.describe)
+	if c.w.triesVerdict() {
+		c.n.every(c.p, checksEvery, c.reportChecks)
+	}
 	c.n.every(c.p, keepAliveTicks*c.w.profile.Tick, c.keepAlive)
 }
 

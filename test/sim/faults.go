@@ -131,7 +131,7 @@ func (f *faults) begin() {
 	r := rand.New(rand.NewPCG(f.w.opt.Seed, 0xfa17))
 	between := func(lo, hi time.Duration) time.Duration { return lo + time.Duration(r.Int64N(int64(hi-lo)+1)) }
 	at := 30 * time.Second
-	for at+stormMax+settleTime < f.w.opt.Length {
+	for at+stormMax+f.calmTime() < f.w.opt.Length {
 		theme := pickTheme(r, f.w.opt.Theme)
 		f.w.e.after(at, nil, func() { f.w.admin.theme = theme })
 		end := at + between(stormMin, stormMax)
@@ -147,8 +147,12 @@ func (f *faults) begin() {
 			f.plan = append(f.plan, x)
 		}
 		f.w.e.after(end, nil, f.calm)
-		at = end + settleTime
-		f.w.e.after(at-time.Second, nil, f.w.checks.liveness.judge)
+		at = end + f.calmTime()
+		if f.w.triesVerdict() { // VMs may lack memory or a file, which the liveness check does not allow for
+			f.w.e.after(end+settleTime, nil, f.w.checks.verdict.begin)
+		} else {
+			f.w.e.after(at-time.Second, nil, f.w.checks.liveness.judge)
+		}
 	}
 	for i, x := range f.plan {
 		if !f.w.opt.Skip[i] {
@@ -194,7 +198,15 @@ func (f *faults) calm() {
 		n.startClusterd()
 	}
 	f.w.e.after(settleTime/4, nil, func() { f.w.admin.pauses = true })
-	f.w.e.after(settleTime, nil, func() { f.calmed, f.w.admin.pauses = false, false })
+	f.w.e.after(f.calmTime(), nil, func() { f.calmed, f.w.admin.pauses = false, false })
+}
+
+// calmTime is the time between two storms.
+func (f *faults) calmTime() time.Duration {
+	if f.w.triesVerdict() {
+		return settleTime + verdictTime
+	}
+	return settleTime
 }
 
 func (f *faults) mend(i int) {

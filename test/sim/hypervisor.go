@@ -38,7 +38,7 @@ type machine struct {
 // launch creates a VM process on a node, if the VM's disk can be opened there.
 func (n *node) launch(group, volume string, incoming bool) *machine {
 	d := n.noded
-	if d == nil || d.p.frozen || n.broken || n.machine(group) != nil {
+	if d == nil || d.p.frozen || n.broken || n.machine(group) != nil || n.lacksFile && n.w.needsFile(group) {
 		return nil
 	}
 	a := d.volumes[volume]

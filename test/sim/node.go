@@ -46,6 +46,7 @@ type node struct {
 	scrapped        bool            // permanently removed: never powered on again
 	broken          bool            // no QEMU can be started
 	cutOff          bool            // the node has no path to the LUNs of resource groups
+	lacksFile       bool            // localFile is missing
 	ownMounts       map[string]bool // groups' LUNs
 	slowStart       time.Duration   // extra delay when starting a VM
 	boots           int

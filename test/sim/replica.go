@@ -42,7 +42,7 @@ const (
 
 var errLineCut = errors.New("the line to the peer is cut")
 
-func (w *world) hasReplicas() bool { return w.opt.Theme == replicasTheme.name }
+func (w *world) hasReplicas() bool { return w.opt.Theme == replicasTheme.name || w.triesVerdict() }
 
 // peerSite is the second cluster: the product's database, without nodes that fail. It checks that the cluster neither starts
 // nor backs up a VM that it knows to belong to the peer, and that it learns of every failover.
@@ -106,6 +106,9 @@ func (p *peerSite) watch() {
 		p.w.e.sleep(p.w.e.between(time.Millisecond, time.Second))
 		if cluster.PeerNews(c.db.State(), heard) {
 			_, _ = c.propose(&pb.Command{Kind: &pb.Command_PeerHeard{PeerHeard: heard}}) // the next poll retries
+		}
+		if p.w.triesVerdict() {
+			p.reportChecks(c)
 		}
 	})
 }

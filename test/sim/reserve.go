@@ -18,7 +18,7 @@ func (w *world) isShort() bool { return w.opt.Theme == "reserve" }
 
 // memory returns the memory size of a new node, in MiB.
 func (w *world) memory() uint64 {
-	if w.isShort() {
+	if w.isShort() || w.triesVerdict() {
 		return machineMemory*uint64(2+w.e.rand.IntN(5)) + machineMemory/2
 	}
 	return 64 << 10

@@ -120,6 +120,8 @@ type Done struct {
 	Forced, Superseded, Lost int
 	// TwoClusters counts how often two incarnations of the cluster were active at once.
 	TwoClusters int
+	// VerdictsTried counts the healthy verdicts whose promises were tried.
+	VerdictsTried int
 	// Format is the format version of the database.
 	Format uint32
 }
@@ -166,6 +168,7 @@ func (d *Done) add(o Done) {
 	d.Merges = d.Merges + o.Merges
 	d.Fills, d.ResumedFills = d.Fills+o.Fills, d.ResumedFills+o.ResumedFills
 	d.Broken += o.Broken
+	d.VerdictsTried += o.VerdictsTried
 	d.Forced += o.Forced
 	d.Superseded += o.Superseded
 	d.Lost += o.Lost

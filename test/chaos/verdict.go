@@ -1,0 +1,93 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"quorate/test/chaos/rig"
+)
+
+// verdictLimit is how long a round waits for a healthy verdict. It covers one interval of the nodes' checks of their VMs.
+const verdictLimit = 15 * time.Second
+
+// tryVerdict holds the cluster to its word. If its verdict is healthy, each VM survives a power cut of a node, and a VM's latest restore
+// point can be restored. The summary counts the rounds with another verdict under the status 1.
+func (r *run) tryVerdict(ctx context.Context, random *rand.Rand) error {
+	if len(r.faults) == 0 || !strings.Contains(r.rig.Ctl(ctx, "s1", "health", "show", "--help").Stdout, "clusterctl health show") {
+		return nil
+	}
+	if err := rig.Eventually(ctx, verdictLimit, func() error { return r.isHealthy(ctx) }); err != nil {
+		r.progress("the verdict is not tried: %v", err)
+		r.count("healthy verdict", 1)
+		return nil
+	}
+	r.count("healthy verdict", 0)
+	vms, err := r.listVMs(ctx)
+	if err != nil || len(vms) == 0 {
+		return err
+	}
+	return errors.Join(r.restoreLatest(ctx, random), r.surviveLoss(ctx, pick(random, vms).Owner, vms))
+}
+
+func (r *run) isHealthy(ctx context.Context) error {
+	var status struct {
+		Verdict               string
+		Problems, Unconfirmed []struct{ Text string }
+	}
+	if err := r.ask(ctx, &status, "status"); err != nil {
+		return err
+	}
+	if status.Verdict != "healthy" {
+		return fmt.Errorf("%+v", status)
+	}
+	return nil
+}
+
+// restoreLatest restores the latest restore point of a VM under another name, and deletes the copy without having started it.
+func (r *run) restoreLatest(ctx context.Context, random *rand.Rand) error {
+	type standing struct{ Machine, Point string }
+	var all []standing
+	if err := r.ask(ctx, &all, "backup", "status"); err != nil {
+		return err
+	}
+	latest := pick(random, slices.DeleteFunc(all, func(s standing) bool { return s.Point == "" }))
+	if latest.Point == "" {
+		return nil
+	}
+	name := fmt.Sprint("m", r.history.nextNumber())
+	if err := r.tell(ctx, "backup", "restore", latest.Machine+"@"+latest.Point, "--as", name, "--to", rig.Volume1); err != nil {
+		return err
+	}
+	return r.deleteVMs(ctx, map[string]bool{name: true})
+}
+
+// surviveLoss cuts the power of a node, and requires that each VM that ran writes to its disk again without that node.
+func (r *run) surviveLoss(ctx context.Context, node string, vms []vmInfo) error {
+	r.history.begin(&command{text: "power-cut", vm: allVMs, effects: []effect{{"owner", anyValue}}})
+	r.logf("the verdict is healthy, so the power of %s is cut", node)
+	repair, err := cutPower(ctx, r.rig, node)
+	if err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(slices.Clone(r.rig.Lab.Nodes()), func(name string) bool { return name == node })
+	err = rig.Eventually(ctx, settleLimit, func() error {
+		var now []vmInfo
+		if err := r.rig.Query(ctx, others[0], &now, "vm", "list"); err != nil {
+			return err
+		}
+		isDown := func(vm vmInfo) bool { return vm.Desired == "started" && (vm.State != "online" || vm.Owner == node) }
+		if i := slices.IndexFunc(now, isDown); i >= 0 {
+			return fmt.Errorf("after the loss of %s: %+v", node, now[i])
+		}
+		return nil
+	})
+	if err == nil {
+		err = r.awaitWrites(ctx, slices.DeleteFunc(vms, func(vm vmInfo) bool { return vm.State != "online" }), r.history.now())
+	}
+	return errors.Join(err, repair(), r.settle(ctx))
+}
