@@ -183,6 +183,7 @@ bench: lab-deps build ## benchmarks against the alternatives
 	$(GO) build -o $(BIN)/bench-restore ./test/bench/restore
 	$(BIN)/bench-restore
 	$(GO) test -run '^$$' -bench Balance ./cluster
+	$(GO) test -run '^$$' -bench Search -benchtime 3x -timeout 30m -v ./cluster/internal/record
 
 .PHONY: bench-failover
 bench-failover: lab-deps build ## time from power cut to VM start, compared with Pacemaker; CUTS=n of each, 15 minutes for 50; VMS=50 for a full node

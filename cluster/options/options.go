@@ -213,6 +213,9 @@ func (o Node) IncarnationPath() string { return filepath.Join(o.StateDir, "incar
 // EventsPath has the number of the last event that was written to the log.
 func (o Node) EventsPath() string { return filepath.Join(o.StateDir, "events-logged") }
 
+// RecordDir holds this node's copy of the record, in a directory for each cluster.
+func (o Node) RecordDir() string { return filepath.Join(o.StateDir, "record") }
+
 // PeersPath is the file with the other nodes' addresses, used until the replica has them.
 func (o Node) PeersPath() string { return filepath.Join(o.StateDir, "peers.json") }
 
