@@ -34,6 +34,8 @@ type Caller struct {
 	Certificate *x509.Certificate
 	// Grants are the roles that a user has for the VMs with certain tags, in addition to Role.
 	Grants *Grants
+	// Browser is the address of the user's browser, if the web console makes the request.
+	Browser string
 }
 
 func (c Caller) String() string {

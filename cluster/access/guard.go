@@ -27,6 +27,9 @@ func Guard(services http.Handler, who func(*http.Request) (Caller, error)) http.
 		caller, err := who(r)
 		if err == nil && !caller.allowedBy(allowed) {
 			err = rpcerr.WithCode(connect.NewError(connect.CodePermissionDenied, refusal(r.URL.Path, allowed, caller)))
+			if noter, is := services.(refusalNoter); is {
+				noter.NoteRefusal(r, caller, err)
+			}
 		}
 		if err != nil {
 			_ = refusals.Write(w, r, err)
@@ -37,6 +40,11 @@ func Guard(services http.Handler, who func(*http.Request) (Caller, error)) http.
 		}
 		services.ServeHTTP(w, r.WithContext(withCaller(r.Context(), caller)))
 	})
+}
+
+// refusalNoter is a handler of services that wants to know which calls a role did not allow.
+type refusalNoter interface {
+	NoteRefusal(r *http.Request, caller Caller, refusal error)
 }
 
 // LocalRoot identifies every caller as root: use it only for sockets that nobody else can open.

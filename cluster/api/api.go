@@ -25,6 +25,7 @@ import (
 	"quorate/cluster/internal/allowance"
 	"quorate/cluster/internal/fill"
 	"quorate/cluster/internal/quota"
+	"quorate/cluster/internal/record"
 	"quorate/cluster/internal/signin"
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 	"quorate/cluster/member"
@@ -63,6 +64,8 @@ type Config struct {
 	Quotas *quota.Keeper
 	// SignIn checks the passwords of users.
 	SignIn *signin.Service
+	// Record gets the calls of users.
+	Record *record.Recorder
 }
 
 // API implements the services of apipb.
@@ -90,6 +93,9 @@ type API struct {
 func New(conf Config) *API {
 	if conf.Quotas == nil {
 		conf.Quotas = &quota.Keeper{}
+	}
+	if conf.Record == nil {
+		conf.Record = record.NewRecorder("", "") // it joins no cluster, and so writes nothing
 	}
 	h := &API{Config: conf, instance: uuid.NewString(), validations: make(slots, maxValidations)}
 	h.Handlers = protect.New(h.member, nil)

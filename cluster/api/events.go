@@ -10,9 +10,9 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
-	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/record"
 	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
@@ -23,30 +23,35 @@ func (h *API) Events(ctx context.Context, r *connect.Request[apipb.EventsRequest
 	if err != nil {
 		return err
 	}
-	var filter *answer.EventFilter
-	var unknown string
-	m.DB.View(func(s *pb.State) {
-		if filter, err = answer.NewEventFilter(s, r.Msg); err == nil {
-			unknown = filter.Unknown(s)
-		}
-	})
-	switch {
-	case err != nil:
+	filter, unknown, err := h.eventFilter(ctx, m, r.Msg)
+	if err != nil {
 		return connect.NewError(connect.CodeInvalidArgument, err)
-	case unknown != "":
-		return connect.NewError(connect.CodeNotFound, errors.New(unknown))
 	}
-	last := r.Msg.After
-	for {
+	for last := r.Msg.After; ; {
 		next := m.DB.NextEvent()
 		var events []*apipb.Event
-		m.DB.View(func(s *pb.State) { events = filter.After(s, last) })
+		var first, newest uint64
+		m.DB.View(func(s *pb.State) { events, first, newest = filter.After(s, last), firstEvent(s), s.NextEvent })
+		if r.Msg.Recent && last == r.Msg.After {
+			first = 0
+		}
+		for e := range h.olderEvents(ctx, record.Query{SinceMs: r.Msg.SinceMs}, last, first) {
+			for _, older := range filter.After(&pb.State{Events: []*pb.Event{e}}, 0) {
+				unknown = ""
+				if err := out.Send(older); err != nil {
+					return err
+				}
+			}
+		}
+		if unknown != "" {
+			return connect.NewError(connect.CodeNotFound, errors.New(unknown))
+		}
 		for _, e := range events {
-			last = e.Id
 			if err := out.Send(e); err != nil {
 				return err
 			}
 		}
+		last = max(last, newest)
 		if !r.Msg.Follow {
 			return nil
 		}

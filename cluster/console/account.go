@@ -15,6 +15,7 @@ import (
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/pages/users"
 	"quorate/cluster/console/internal/ui"
+	"quorate/cluster/internal/record"
 )
 
 type accountView struct {
@@ -104,6 +105,7 @@ func (c *Console) endSessions(w http.ResponseWriter, r *http.Request, u ui.User)
 	latest := c.startingNow(session{User: whose})
 	until := time.Unix(latest.Ends+1, 0) // one extra second covers a session that was created right after a sign-out
 	c.endEverywhere(r.Context(), allOf(whose), until)
+	c.addToRecord(r, record.SignOut, "all-sessions", u.Name, whose, nil)
 	c.Log.Info("the sessions of a user were ended", zap.String("user", whose), zap.String("by", u.Name))
 	if whose != u.Name {
 		ui.SetResultCookie(w, i18n.Translate(i18n.LanguageOf(r), "All sessions of %s were ended.", whose))

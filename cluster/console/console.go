@@ -21,6 +21,7 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/cluster/access"
+	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
@@ -56,6 +57,8 @@ type Config struct {
 	Log     *zap.Logger
 	// SignIn authenticates users by password and through directories. Without it, only codes and certificates work.
 	SignIn signin.Authenticator
+	// AddToRecord gets the sign-ins by code, and the sign-outs. It is optional.
+	AddToRecord func(*apipb.RecordEntry)
 }
 
 // Console is the console of one node.

@@ -170,7 +170,7 @@ func (c *Console) authenticate(r *http.Request) (ui.User, error) {
 		if err == nil && !by.IsUser() {
 			err = errOver
 		}
-		return ui.User{Name: by.User, Role: by.Role, Grants: by.Grants, Certified: true}, err
+		return ui.User{Name: by.User, Role: by.Role, Grants: by.Grants, Certified: true, Address: r.RemoteAddr}, err
 	}
 	s, is := verify(secret, k.Value, time.Now())
 	if !is || c.ended.has(hashOf(k.Value), s) {
@@ -186,8 +186,9 @@ func (c *Console) authenticate(r *http.Request) (ui.User, error) {
 		by = asReader(by)
 	}
 	ends := s.since().Add(sessionTime)
-	return ui.User{Name: s.User, Role: by.Role, Grants: by.Grants, Ends: ends, Session: hashOf(k.Value), Display: s.Display},
-		err
+	return ui.User{
+		Name: s.User, Role: by.Role, Grants: by.Grants, Ends: ends, Session: hashOf(k.Value), Display: s.Display, Address: r.RemoteAddr,
+	}, err
 }
 
 // sessionOf returns the session in the cookie of a request, with its token. It may have been ended.

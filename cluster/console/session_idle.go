@@ -6,6 +6,7 @@ import (
 	"quorate/cluster/access"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
+	"quorate/cluster/internal/record"
 )
 
 // isAutomatic reports whether a page sends a request by itself: for its updates, for the thumbnail of a screen, or to learn why its
@@ -34,6 +35,7 @@ func (c *Console) becomeDisplay(w http.ResponseWriter, r *http.Request, _ ui.Use
 	// Without an idle timeout there may be older nodes, which would give a display all rights of its user.
 	if s, _, valid := c.sessionOf(r); valid && !s.Display && c.sessions != nil && c.sessions.IdleTimeout() > 0 {
 		s.Display = true
+		c.addToRecord(r, record.SignIn, "display", s.User, s.User, nil)
 		c.beginSession(w, r, c.Cluster.ConsoleSecret(), s)
 	}
 	http.Redirect(w, r, "/", http.StatusSeeOther)

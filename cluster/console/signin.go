@@ -12,6 +12,7 @@ import (
 	"quorate/cluster/access"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
+	"quorate/cluster/internal/record"
 	"quorate/cluster/internal/signin"
 )
 
@@ -92,6 +93,7 @@ func (c *Console) signin(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		_, err = c.Cluster.RoleOf(p.Name, p.Certificate)
 	}
+	c.addToRecord(r, record.SignIn, "code", p.Name, p.Name, err)
 	if err != nil {
 		c.showSignin(w, r, signinView{WithCode: true}, err)
 		return
@@ -121,6 +123,9 @@ func (c *Console) redeemCode(r *http.Request, code string, now time.Time) (perso
 }
 
 func (c *Console) signout(w http.ResponseWriter, r *http.Request) {
+	if u, err := c.authenticate(r); err == nil && !u.Certified {
+		c.addToRecord(r, record.SignOut, "session", u.Name, u.Name, nil)
+	}
 	c.endSession(r)
 	setCookie(w, "", -time.Second)
 	http.Redirect(w, r, "/signin", http.StatusSeeOther)

@@ -23,6 +23,7 @@ import (
 	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/cluster/console"
 	"quorate/cluster/internal/quota"
+	"quorate/cluster/internal/record"
 	"quorate/cluster/internal/signin"
 	"quorate/cluster/listen"
 	"quorate/cluster/member"
@@ -57,6 +58,7 @@ type Node struct {
 	console *console.Console
 	signIn  *signin.Service
 	quotas  quota.Keeper
+	record  *record.Recorder
 	cleanup []func() // run last to first by Stop
 	stopped sync.Once
 
@@ -136,12 +138,16 @@ func (n *Node) Start() (err error) {
 		return nil
 	})
 	n.server.Replace = n.replace
+	n.record = record.NewRecorder(n.opt.Name, n.opt.RecordDir())
+	n.cleanup = append(n.cleanup, n.record.Close)
 	n.signIn = signin.New(n.Joined, n.log.Named("signin"))
+	n.signIn.AddToRecord = n.record.Add
 	n.api = api.New(api.Config{
 		Node: n, Server: n.server, Self: n.self, Enrolment: n.enroll, Leases: nodeLeases{n}, SignIn: n.signIn, Quotas: &n.quotas,
+		Record: n.record,
 	})
 	if n.console, err = console.New(console.Config{
-		Cluster: n.api, Node: n.opt.Name, Dir: n.opt.StateDir, Log: n.log.Named("console"), SignIn: n.signIn,
+		Cluster: n.api, Node: n.opt.Name, Dir: n.opt.StateDir, Log: n.log.Named("console"), SignIn: n.signIn, AddToRecord: n.record.Add,
 	}); err != nil {
 		return err
 	}
@@ -178,7 +184,7 @@ func (n *Node) listen() error {
 	services := n.api.Services()
 	strangers := listen.TLSHTTP(access.Guard(services, n.enroll.Caller))
 	strangers.IdleTimeout = listen.StrangersIdle
-	members := listen.TLSHTTP(access.Guard(services, n.api.Certified))
+	members := listen.TLSHTTP(n.endCopiesAtStop(access.Guard(services, n.api.Certified)))
 	members.ConnState = n.trackUserConn
 	root := listen.PlainHTTP(access.Guard(services, access.LocalRoot))
 	sock, err := listen.Unix(n.opt.SocketPath())

@@ -186,6 +186,8 @@ func (m *part) start(fresh bool) error {
 	m.wg.Go(m.watchRemoval)
 	m.wg.Go(m.spendEnrollKey)
 	m.wg.Go(m.hideSecretsInLog)
+	m.n.record.Join(m.recordMembership())
+	m.wg.Go(func() { m.n.record.Follow(m.ctx, m.recordMembership()) })
 	m.wg.Go(func() { m.n.quotas.Sweep(m.admin) })
 	m.wg.Go(func() { m.admin.EraseFormerWitnesses(func() bool { return m.leaderStatus().IsLeader }) })
 	m.wg.Go(func() { m.n.signIn.Run(m.admin) })

@@ -124,7 +124,10 @@ func (s *Service) FinishWithProvider(ctx context.Context, from Origin, flow oidc
 	if !t.reserve(throttle.Limit{Key: throttle.KeyOf("provider", throttle.SourceOf(from.Address)), Failures: maxSourceFailures}) {
 		return res, ErrTooMany
 	}
-	defer func() { t.settle(err) }()
+	defer func() {
+		s.recordAttempt(t, byProvider, res, err)
+		t.settle(err)
+	}()
 	current := isCurrent(ctx, m)
 	p, err := s.provider(ctx, m, flow.Directory)
 	if err != nil {

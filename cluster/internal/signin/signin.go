@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
+	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/signin/credential"
 	"quorate/cluster/internal/signin/oidc"
@@ -65,6 +66,8 @@ type Service struct {
 	RecheckEvery time.Duration
 	// OutageGrace is how long users stay signed in while their directory cannot be reached.
 	OutageGrace time.Duration
+	// AddToRecord gets each sign-in that succeeds or fails, except those that the limits on failures stop. It is optional.
+	AddToRecord func(*apipb.RecordEntry)
 
 	joined func() (*member.Member, error)
 	log    *zap.Logger
@@ -171,6 +174,7 @@ func (s *Service) SignIn(ctx context.Context, a Attempt) (Result, error) {
 		return Result{}, ErrTooMany
 	}
 	res, err := t.run(ctx)
+	s.recordAttempt(t, byPassword, res, err)
 	if t.settle(err) {
 		select {
 		case <-earliestFailure:

@@ -27,7 +27,7 @@ func (p Page) EventText(e *apipb.Event) template.HTML {
 
 // Latest returns the events that choose accepts, newest first.
 func (a Request) Latest(choose func(*apipb.Event) bool) (out []*apipb.Event, err error) {
-	stream, err := a.API.Events(a.Ctx, connect.NewRequest(&apipb.EventsRequest{}))
+	stream, err := a.API.Events(a.Ctx, connect.NewRequest(&apipb.EventsRequest{Recent: true}))
 	if err != nil {
 		return nil, err
 	}

@@ -20,9 +20,10 @@ type User struct {
 	Ends      time.Time // end of the session
 	Session   string    // its ID
 	Display   bool      // the session is that of a wall display
+	Address   string    // of the browser
 }
 
 // Caller returns the user as the API sees them.
 func (u User) Caller() access.Caller {
-	return access.Caller{Role: u.Role, User: u.Name, Grants: u.Grants}
+	return access.Caller{Role: u.Role, User: u.Name, Grants: u.Grants, Browser: u.Address}
 }

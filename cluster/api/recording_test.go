@@ -1,0 +1,46 @@
+package api
+
+import (
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"quorate/cluster/access"
+	"quorate/cluster/access/accesspb"
+	"quorate/cluster/api/apipb"
+)
+
+// TestEveryCallIsRecordedOrDeclared checks the option `effect` of each call against who may make it.
+func TestEveryCallIsRecordedOrDeclared(t *testing.T) {
+	// Readers may change only their own access.
+	changesOfReaders := []protoreflect.Name{"OwnPasswordSet", "OwnSecondFactorSet", "SessionEnd", "UserRenew", "ConsoleLogin"}
+	// These only read, although readers may not make them.
+	privilegedReads := []protoreflect.Name{
+		"Challenge", "DirectoryLookup", "DirectoryCheck", "SanDiscover", "Reach", "Survey", "Standing", "Migrations", "Load", "StorageProgress",
+		"MigrationFacts", "CheckMove", "BackupProgress", "BalanceTest", "CheckpointRevertCheck", "VmScreenshot", "UploadList", "RecordCopy",
+	}
+	others := map[protoreflect.Name]apipb.Effect{"Open": apipb.Effect_STEP, "UploadWrite": apipb.Effect_STEP, "Login": apipb.Effect_SIGN_IN}
+	services := apipb.File_cluster_api_apipb_api_proto.Services()
+	for i := range services.Len() {
+		for calls, j := services.Get(i).Methods(), 0; j < calls.Len(); j++ {
+			call := calls.Get(j)
+			allowed, want := proto.GetExtension(call.Options(), accesspb.E_Allow).(*accesspb.Callers), others[call.Name()]
+			if allowed.Reader && !slices.Contains(changesOfReaders, call.Name()) || slices.Contains(privilegedReads, call.Name()) {
+				want = apipb.Effect_READS
+			}
+			if got := proto.GetExtension(call.Options(), apipb.E_Effect).(apipb.Effect); got != want {
+				t.Errorf("%s has the effect %v, want %v: give a call that only reads `option (effect) = READS`, or list it here",
+					call.Name(), got, want)
+			}
+			recorded := want == apipb.Effect_EFFECT_UNSPECIFIED
+			if recorded && allowed.Anyone {
+				t.Errorf("strangers may call %s, but only the calls of users are recorded", call.Name())
+			}
+			if isRecorded(call, access.Caller{Role: access.Root}, nil) != recorded || isRecorded(call, access.Caller{Role: access.Node}, nil) {
+				t.Errorf("%s: want recorded = %v for root, and never for a node that forwards it", call.Name(), recorded)
+			}
+		}
+	}
+}
