@@ -2,6 +2,7 @@ package quantity
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -14,12 +15,21 @@ var timestampLayouts = []string{
 	"02.01.2006 15:04:05", "02.01.2006 15:04", "02.01.2006",
 }
 
-// Moment parses a time in the past: either relative, as in 2h or 3 days, or absolute, as in 17:30 or
-// 2026-12-24 17:30, in the time zone of now. A time of day that is later than now refers to yesterday.
+var (
+	daysBack  = map[string]int{"today": 0, "yesterday": 1, "сегодня": 0, "вчера": 1}
+	agoSuffix = regexp.MustCompile(`(?i)\s+(ago|назад)\s*$`)
+)
+
+// Moment parses a time in the past: either relative, as in 2h or 3 days ago, or absolute, as in 17:30 or
+// 2026-12-24 17:30, in the time zone of now. A time of day that is later than now refers to yesterday. The words today and yesterday
+// stand for the start of that day.
 func Moment(text string, now time.Time) (time.Time, error) {
 	clean, err := normalize(text)
 	if err != nil {
 		return time.Time{}, err
+	}
+	if days, isDay := daysBack[strings.ToLower(clean)]; isDay {
+		return time.Date(now.Year(), now.Month(), now.Day()-days, 0, 0, 0, 0, now.Location()), nil
 	}
 	for _, form := range []string{time.TimeOnly, "15:04"} {
 		at, err := time.ParseInLocation(time.DateOnly+" "+form, now.Format(time.DateOnly)+" "+clean, now.Location())
@@ -42,7 +52,7 @@ func Moment(text string, now time.Time) (time.Time, error) {
 	if strings.Contains(clean, ":") || strings.Count(clean, "-") > 1 || strings.Count(clean, ".") > 1 {
 		return time.Time{}, catalog.NotAMoment.Err(shortened(text))
 	}
-	ago, err := Time(text)
+	ago, err := Time(agoSuffix.ReplaceAllString(text, ""))
 	if err != nil {
 		return time.Time{}, fmt.Errorf("%w, or 17:30, or \"2026-12-24 17:30\"", err)
 	}
