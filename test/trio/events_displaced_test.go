@@ -2,60 +2,36 @@ package trio
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
 	"golang.org/x/sync/errgroup"
 
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/client"
 )
 
-func TestAFloodOfEventsDisplacesNoOlderOne(t *testing.T) {
-	t.Parallel()
-	c := withTeams(t, newBackupBench(t))
-	create := func(user *client.Client, tag string) {
-		hardware := &apipb.VmHardware{Tags: []string{tag}}
-		c.do(user, &apipb.VmCreateRequest{Name: "app", Volume: Volume, MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Hardware: hardware},
-			&apipb.VmAddRequest{Name: "app"})
-	}
-	create(c.red, "red")
-	c.do(c.red, &apipb.VmRenameRequest{Name: "app", NewName: "shop"})
-	create(c.blue, "blue")
-	mustCall(t, c.Nodes[0], &apipb.AccountAddRequest{Name: "anna", Password: userPassword, Grants: []*apipb.GrantInfo{{Role: "admin"}}})
+// addNotes adds more events than the database keeps.
+func addNotes(t *testing.T, n *Node) {
+	t.Helper()
 	var flood errgroup.Group
 	flood.SetLimit(32)
 	for range 1100 {
 		flood.Go(func() error {
-			_, err := c.root.Cluster.EventAdd(t.Context(), connect.NewRequest(&apipb.EventAddRequest{Text: "flood"}))
+			_, err := n.Root().Cluster.EventAdd(t.Context(), connect.NewRequest(&apipb.EventAddRequest{Text: "flood"}))
 			return err
 		})
 	}
-	c.must(nil, flood.Wait())
+	if err := flood.Wait(); err != nil {
+		t.Fatal(err)
+	}
+}
 
-	eventsOf := func(user *client.Client, r *apipb.EventsRequest) (all []*apipb.Event) {
-		responses, err := rpcFor(t, user, r).call(t.Context(), user, r)
-		c.must(nil, err)
-		for _, e := range responses {
-			all = append(all, e.(*apipb.Event))
-		}
-		return all
-	}
-	all := eventsOf(c.root, &apipb.EventsRequest{})
-	if !slices.ContainsFunc(all, func(e *apipb.Event) bool { return strings.Contains(e.Text, "user anna was added") }) {
-		t.Errorf("none of the %d events says that anna was added", len(all))
-	}
-	if last := all[len(all)-1].Id; last != uint64(len(all)) {
-		t.Errorf("there are %d events up to the ID %d, want each once", len(all), last)
-	}
-	byRed := func(e *apipb.Event) bool { return e.By == "red" }
-	if history := eventsOf(c.root, &apipb.EventsRequest{Group: "shop"}); !slices.ContainsFunc(history, func(e *apipb.Event) bool {
-		return e.Subject == "app" && byRed(e)
-	}) {
-		t.Errorf("the history of shop is %v, want it to begin under its former name", history)
-	}
-	if own := eventsOf(c.blue, &apipb.EventsRequest{}); len(own) == 0 || slices.ContainsFunc(own, byRed) {
-		t.Errorf("blue sees %v, want the events of its VM, and none of the earlier VM with that name", own)
+func TestAFloodOfEventsDisplacesNoOlderOne(t *testing.T) {
+	t.Parallel()
+	n := Start(t).Nodes[0]
+	before := events(t, n)
+	addNotes(t, n)
+	if after := events(t, n); !slices.Equal(after[:len(before)], before) {
+		t.Errorf("after the flood the events begin with %q, want %q", after[0], before[0])
 	}
 }

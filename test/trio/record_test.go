@@ -68,7 +68,7 @@ func TestTheRecordHasEachChangeOnceAndSurvivesItsNode(t *testing.T) {
 	b.signIn(first, "bob", userPassword, "")
 	b.page(b.PostForm(console+"/wizard", url.Values{"do": {"note"}, "text": {"=1+1"}, "level": {"info"}, "step": {"do"}}))
 	c.Until("the console's download has the note as text", func() bool {
-		export := b.page(b.Get(console + "/record/export?format=csv&user=BOB&since=1h+ago"))
+		export := b.page(b.Get(console + "/record/export?format=csv&user=BOB&since=1h"))
 		return strings.Contains(export, ",'=1+1,") && strings.Contains(export, "EventAdd")
 	})
 	if page := b.page(b.Get(console + "/record?object=web")); !strings.Contains(page, "VmChange") || strings.Contains(page, "EventAdd") {

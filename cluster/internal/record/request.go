@@ -128,7 +128,8 @@ func addObjects(e *apipb.RecordEntry, m protoreflect.Message) {
 				}
 			}
 		}
-		switch value := m.Get(f); {
+		value := m.Get(f)
+		switch {
 		case f.IsMap():
 			for key := range value.Map().Range {
 				add(key.Value())
