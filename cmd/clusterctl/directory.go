@@ -83,11 +83,11 @@ the redirect URI https://ADDRESS:7443/signin/callback for each address of the we
 	return cmd
 }
 
-// readCAFile returns a file of certificates as PEM. Windows exports them in DER by default.
-func readCAFile(path string) (string, error) {
+// readCertificates returns a file of certificates as PEM. Windows exports them in DER by default.
+func readCertificates(flag, path string) (string, error) {
 	data, err := bounded.ReadFile(path, bounded.Settings)
 	if err != nil {
-		return "", fmt.Errorf("--ca-file: %w", err)
+		return "", fmt.Errorf("%s: %w", flag, err)
 	}
 	if _, err := x509.ParseCertificate(data); err == nil {
 		return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: data})), nil
@@ -99,7 +99,7 @@ func readCAFile(path string) (string, error) {
 		}
 	}
 	if text == nil {
-		return "", usage("%s contains no certificate: export the CA's certificate in PEM or DER", path)
+		return "", usage("%s contains no certificate: export the certificate in PEM or DER", path)
 	}
 	return string(text), nil
 }
@@ -116,7 +116,7 @@ func (c *cmdDirectorySet) run(ctx context.Context, cl *client.Client, args []str
 	if c.caFile != "" {
 		req.Ca = new("")
 		if c.caFile != "none" {
-			if *req.Ca, err = readCAFile(c.caFile); err != nil {
+			if *req.Ca, err = readCertificates("--ca-file", c.caFile); err != nil {
 				return err
 			}
 		}

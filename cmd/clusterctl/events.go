@@ -35,7 +35,8 @@ command. With -o json each event is one object on its own line.
 Events must match all given filters. --group, --node and --volume also match events that only
 mention the object, such as the migration of a VM from or to a node.
 
-The cluster keeps the newest 1000 events. Older ones are in the journal of clusterd.`,
+Events are kept as long as the record keeps them (clusterctl record). Without --since or --after,
+--follow begins with the newest 1000.`,
 		Example: `  clusterctl events --since 2h --level warning
   clusterctl events --since 17:30 --group vWS08-SQL01
   clusterctl events --node s1 --follow -o json`,
@@ -129,6 +130,7 @@ func (c *cmdEvents) run(ctx context.Context, cl *client.Client, _ []string) (err
 	if c.req.SinceMs, err = c.app.parseTimeFlag("since", c.since); err != nil {
 		return err
 	}
+	c.req.Recent = c.req.Follow && c.req.SinceMs == 0 && c.req.After == 0
 	// Fetching the status prints a warning if the cluster is disarmed.
 	_, _ = c.app.status(ctx, cl)
 	stream, err := cl.Cluster.Events(ctx, connect.NewRequest(&c.req))

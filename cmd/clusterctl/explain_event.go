@@ -36,6 +36,9 @@ or error.`,
 	}
 }
 
+// relatedBefore is the number of events before an event among which related ones are looked for.
+const relatedBefore = 1000
+
 type explainEventJSON struct {
 	Event  eventJSON   `json:"event"`
 	Means  string      `json:"means"`
@@ -50,7 +53,7 @@ func (c *cmdExplainEvent) run(ctx context.Context, cl *client.Client, args []str
 	if err != nil && !latest {
 		return usage("%q is not an event ID: use a number from `clusterctl events -o json`, or latest", args[0])
 	}
-	all, err := events(ctx, cl, &apipb.EventsRequest{})
+	all, err := events(ctx, cl, &apipb.EventsRequest{Recent: latest, After: id - min(id, relatedBefore)})
 	if err != nil {
 		return err
 	}
@@ -65,7 +68,7 @@ func (c *cmdExplainEvent) run(ctx context.Context, cl *client.Client, args []str
 		return connect.NewError(connect.CodeNotFound, errors.New("there is no warning or error among the latest events"))
 	case event == nil:
 		return connect.NewError(connect.CodeNotFound,
-			fmt.Errorf("there is no event %d among the newest 1000: look for it in the journal of clusterd", id))
+			fmt.Errorf("there is no event %d: see `clusterctl events -o json`", id))
 	}
 	out := explainEventJSON{Event: newEventJSON(event, c.app.zone), Others: []eventJSON{}}
 	if meaning, found := catalog.MeaningOf(event.Kind, event.Level, cmp.Or(event.Subject, "NAME")); found {

@@ -204,7 +204,7 @@ for (const kind of ["keydown", "pointerdown", "wheel"]) {
   }, { capture: true, passive: true })
 }
 
-// A new backup schedule gets the time zone of the user.
+// A new backup schedule, and a search in the record, get the time zone of the user.
 const zone = document.querySelector("form:not(:has([role=alert])) #f-zone")
 if (zone instanceof HTMLInputElement && !zone.value) zone.value = Intl.DateTimeFormat().resolvedOptions().timeZone
 

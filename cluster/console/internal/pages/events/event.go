@@ -32,7 +32,7 @@ func event(a ui.Request) error {
 	}
 	i := slices.IndexFunc(all, func(e *apipb.Event) bool { return strconv.FormatUint(e.Id, 10) == a.Query.Get("id") })
 	if i < 0 {
-		return i18n.Fault("there is no event %q among the latest ones: look for it in the journal of clusterd", a.Query.Get("id"))
+		return i18n.Fault("there is no event %q among the latest ones: look for it in the record", a.Query.Get("id"))
 	}
 	e := all[i]
 	v := &eventView{Event: e, Subject: a.PageOf(e.Subject)}
