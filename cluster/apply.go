@@ -35,6 +35,7 @@ var appliers = [...]func(*Database, *pb.Command) *pb.Result{
 	(*Database).applyQuota,
 	(*Database).applyChecks,
 	(*Database).applyAcknowledgement,
+	(*Database).applyRecord,
 	(*Database).applyVirtualNetwork,
 }
 

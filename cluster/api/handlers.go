@@ -36,11 +36,12 @@ func (h *API) Services() http.Handler {
 	mux.Handle(apipbconnect.NewClusterServiceHandler(h, opts))
 	mux.Handle(apipbconnect.NewInventoryServiceHandler(inventoryService{h}, opts))
 	mux.Handle(apipbconnect.NewHealthServiceHandler(healthService{h}, opts))
+	mux.Handle(apipbconnect.NewRecordServiceHandler(recordService{h}, opts))
 	mux.Handle(apipbconnect.NewQuotaServiceHandler(quotaService{h}, opts))
 	mux.Handle(apipbconnect.NewRemovalServiceHandler(removalService{h}, opts))
 	mux.Handle(apipbconnect.NewUploadServiceHandler(uploadService{h}, opts))
 	mux.Handle(keeperpbconnect.NewLeaseServiceHandler(h.Leases, bounded.Requests(bounded.Request)))
-	return mux
+	return recordedServices{mux, h}
 }
 
 // ErrUnjoined is the error of most requests on a node that is not in a cluster.
@@ -116,7 +117,7 @@ const (
 func (h *API) options() connect.HandlerOption {
 	return connect.WithHandlerOptions(
 		connect.WithInterceptors(rpcerr.Codes{}, limit.Interceptor{}),
-		connect.WithInterceptors(tagFilter{h}, errorCodes(), naming{h}, tagChecks{h}, connect.UnaryInterceptorFunc(h.privileged)),
+		connect.WithInterceptors(tagFilter{h}, errorCodes(), naming{h}, recording{h}, tagChecks{h}, connect.UnaryInterceptorFunc(h.privileged)),
 		connect.WithCompressMinBytes(compressFrom),
 		connect.WithConditionalHandlerOptions(func(s connect.Spec) []connect.HandlerOption {
 			return []connect.HandlerOption{bounded.Requests(maxRequest(s.Schema.(protoreflect.MethodDescriptor)))}

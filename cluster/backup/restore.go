@@ -62,6 +62,11 @@ func Settings(now, saved *pb.State, newCluster bool) (out []Step) {
 		"balancing", &pb.Command{Kind: &pb.Command_BalanceSet{BalanceSet: &pb.BalanceSet{Settings: was.Balance, Fields: cluster.BalanceFields}}})
 	add(saved.SignInPolicy != nil && now.SignInPolicy == nil, "rules for signing in",
 		&pb.Command{Kind: &pb.Command_SignInPolicySet{SignInPolicySet: &pb.SignInPolicySet{Policy: saved.SignInPolicy}}})
+	record := proto.CloneOf(saved.Record)
+	if lacksKey(record.GetSyslog()) {
+		record.Syslog = nil
+	}
+	add(proto.Size(record) > 0 && now.Record == nil, "settings of the record", &pb.Command{Kind: &pb.Command_RecordSet{RecordSet: record}})
 	for _, q := range saved.Quotas {
 		has := slices.ContainsFunc(now.Quotas, func(is *pb.Quota) bool { return cluster.HasTag([]string{is.Tag}, []string{q.Tag}) })
 		add(!has, "quota of the tag "+q.Tag, &pb.Command{Kind: &pb.Command_QuotaSet{QuotaSet: proto.CloneOf(q)}})
@@ -89,6 +94,9 @@ func notifications(now, saved *pb.State) (out []Step) {
 	}
 	return out
 }
+
+// lacksKey reports whether a syslog server was saved without the key of its client certificate.
+func lacksKey(s *pb.Syslog) bool { return s.GetCertificate() != "" && s.GetKey() == "" }
 
 // isComplete reports whether a notification target was saved completely. A backup without secrets lacks URLs and
 // passwords.
@@ -244,6 +252,9 @@ func (b *Backup) Missing(now *pb.State) (out []string) {
 		if now.Notify[name] == nil && !isComplete(b.State.Notify[name]) {
 			out = append(out, fmt.Sprintf("the backup has no URL or password for notifications to %s: add them with `clusterctl notify add`", name))
 		}
+	}
+	if s := b.State.GetRecord().GetSyslog(); lacksKey(s) && now.GetRecord().GetSyslog() == nil {
+		out = append(out, fmt.Sprintf("the backup has no key for the syslog server %s: set it with `clusterctl record syslog set`", s.Server))
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.State.BackupTargets)) {
 		if a := b.State.BackupTargets[name].Archive; a != nil && now.BackupTargets[name].GetArchive() == nil {

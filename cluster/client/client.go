@@ -41,6 +41,7 @@ type Client struct {
 	Accounts  apipbconnect.AccountServiceClient
 	Health    apipbconnect.HealthServiceClient
 	Quotas    apipbconnect.QuotaServiceClient
+	Record    apipbconnect.RecordServiceClient
 	Removals  apipbconnect.RemovalServiceClient
 	Uploads   apipbconnect.UploadServiceClient
 
@@ -98,6 +99,7 @@ func newClient(rt http.RoundTripper, url string, transports ...*http.Transport) 
 		Accounts:  apipbconnect.NewAccountServiceClient(h, url),
 		Health:    apipbconnect.NewHealthServiceClient(h, url),
 		Quotas:    apipbconnect.NewQuotaServiceClient(h, url),
+		Record:    apipbconnect.NewRecordServiceClient(h, url),
 		Removals:  apipbconnect.NewRemovalServiceClient(h, url),
 		Uploads:   apipbconnect.NewUploadServiceClient(h, url),
 

@@ -76,6 +76,8 @@ var fixedResponses = map[protoreflect.Name]string{
 	"TrustShow": `authorities {id: 1 since_ms: WHEN shown: true
 		fingerprint: "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"}
 		nodes {name: "WS08R2-S1" signs: true}`,
+	"RecordSet": "", "SyslogSet": "", "SyslogRemove": "", "SyslogTest": `results {node: "WS08R2-S1"}`,
+	"RecordShow": `keep_days: 400 max_size: 536870912 syslog {server: "logs:6514" ca: TEXT} nodes {node: "WS08R2-S1" entries: 2}`,
 	"ClusterSet": "", "ClusterCpuSet": "", "ClusterUpgrade": "",
 	"CsvCheck": `files: 12 findings {what: TEXT}`, "CsvGrow": `from: 1099511627776 to: 2199023255552`,
 	"DiskRemove": "", "SanLogout": "", "NeedsShow": `needed_by {kind: "template" name: "gold"}`,

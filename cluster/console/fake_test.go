@@ -73,6 +73,7 @@ func (f *fake) Services() http.Handler {
 	m.Handle(apipbconnect.NewClusterServiceHandler(f, fixed))
 	m.Handle(apipbconnect.NewRemovalServiceHandler(apipbconnect.UnimplementedRemovalServiceHandler{}, fixed))
 	m.Handle(apipbconnect.NewHealthServiceHandler(apipbconnect.UnimplementedHealthServiceHandler{}, fixed))
+	m.Handle(apipbconnect.NewRecordServiceHandler(fakeRecord{}, fixed))
 	m.Handle(apipbconnect.NewQuotaServiceHandler(apipbconnect.UnimplementedQuotaServiceHandler{}, fixed))
 	m.Handle(apipbconnect.NewNodeServiceHandler(apipbconnect.UnimplementedNodeServiceHandler{}, fixed))
 	m.Handle(apipbconnect.NewAccountServiceHandler(fakeAccounts{f: f}, logged))

@@ -89,6 +89,7 @@ func (a *app) eventsAndProblems(
 			problems = append(problems, p)
 		}
 	}
+	r.Recent = true
 	latest, err = events(ctx, cl, r)
 	return latest[max(0, len(latest)-latestEvents):], problems, err
 }

@@ -60,6 +60,7 @@ var kinds = map[Scope][]string{
 		"quorum-set", "quota-removed", "quota-set", "room-kept", "room-short", "rule-removed", "rule-set",
 		"sensitivity-set", "sensitivity-settled", "sign-in-policy-set", "trash-set", "update-cancelled", "update-done", "update-resumed",
 		"update-started", "virtual-network-added", "virtual-network-removed", "virtual-network-set", "witness-dropped", "witness-lost",
+		"record-set", "syslog-removed", "syslog-set",
 	},
 }
 

@@ -47,9 +47,11 @@ var sections = []struct {
 	}},
 	{i18n.Say("Events"), []place{
 		{path: "/events", name: i18n.Say("Events"), below: []string{"/event"}},
+		{path: "/record", name: i18n.Say("Record")},
 		{path: "/tasks", name: i18n.Say("Tasks"), below: []string{"/job"}},
 		{path: "/failovers", name: i18n.Say("Failovers"), opens: Page.ReadsCluster, below: []string{"/failover"}},
 		{path: "/notifications", name: i18n.Say("Notifications"), opens: Page.ReadsCluster},
+		{path: "/record-settings", name: i18n.Say("Retention and syslog"), opens: Page.ReadsCluster},
 	}},
 	{i18n.Say("Cluster"), []place{
 		{path: "/settings", name: i18n.Say("Settings"), opens: Page.ReadsCluster},
