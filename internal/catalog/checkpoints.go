@@ -5,6 +5,7 @@ var (
 	TrashFailed = event("trash-failed", warning,
 		"{entry} is lost, because it could not be moved to the trash of {volume}: {cause}")
 	CheckpointDeleted = event("checkpoint-deleted", info, "the checkpoint {checkpoint} of {vm} is deleted")
+	CheckpointRenamed = event("checkpoint-renamed", info, "the checkpoint {checkpoint} of {vm} is now named {name}")
 	CheckpointsFound  = event("checkpoints-found", info, "checkpoints of {vm} were found in its directory: {number}")
 	CheckpointOld     = event("checkpoint-old", warning,
 		"the checkpoint {checkpoint} of {vm} is more than a week old. Checkpoints take space and slow the disks down: {remedy}")

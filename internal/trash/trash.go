@@ -197,6 +197,15 @@ func (b Bin) Put(e Entry, fill func(content string) error) (id string, err error
 	return id, durable.SyncDir(dir)
 }
 
+// PutWithAge is Put for an entry from another trash, whose time there counts.
+func (b Bin) PutWithAge(e Entry, fill func(content string) error) error {
+	id, err := b.Put(e, fill)
+	if err == nil && e.Age > 0 {
+		_ = b.recordAge(id, e.Age) // without it, the entry is kept for longer
+	}
+	return err
+}
+
 // Move returns the fill function for Put that moves a file or a directory of the same volume.
 func Move(path string) func(content string) error {
 	return func(content string) error {

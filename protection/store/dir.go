@@ -142,3 +142,8 @@ func (d dir) sweep(j *job, folders []string) error {
 	}
 	return nil
 }
+
+// IsUnfinished reports whether a name in a store is that of a restore point that is still being written or is being removed.
+func IsUnfinished(name string) bool {
+	return strings.HasPrefix(name, unfinishedPrefix) || strings.HasPrefix(name, trashPrefix)
+}

@@ -198,8 +198,10 @@ func (c Clone) fill(ctx context.Context, home *Home, annexes newAnnexes, old, s 
 			c.Copied(done, total)
 		}
 	}
-	if err := home.walk(skip, func(path, rel string, d fs.DirEntry) error { return home.copyEntry(ctx, path, rel, d, false) }); err != nil {
-		return err
+	tree := home.tree(home.to)
+	tree.Skip = func(rel string, _ fs.DirEntry) bool { return skip[rel] }
+	if _, err := tree.Update(ctx); err != nil {
+		return wrapped(err)
 	}
 	if err := c.copyAnnexed(ctx, targets, home.Copied); err != nil {
 		return err

@@ -10,15 +10,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"quorate/internal/beneath"
 	"quorate/internal/durable"
-	"quorate/internal/sparse"
 	"quorate/internal/trash"
+	"quorate/internal/treecopy"
 	"quorate/resources/vm/qemuimg"
 )
 
@@ -136,103 +135,53 @@ func (h *Home) Make(ctx context.Context, blank bool) error {
 	if err := syncPath(filepath.Dir(h.to)); err != nil {
 		return err
 	}
-	return filepath.WalkDir(h.from, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return fmt.Errorf("vm: read the directory of %s: %w", h.settings.Name, err)
+	tree := h.tree(h.to)
+	tree.Substitute = func(rel string) func(*os.File) error {
+		disk, isDisk := h.settings.diskAt(rel)
+		if !isDisk || !blank {
+			return nil
 		}
-		rel, err := filepath.Rel(h.from, path)
-		if err != nil || rel == "." || rel == moveMark || durable.IsTemporary(d) {
-			return err
-		}
-		return h.copyEntry(ctx, path, rel, d, blank)
-	})
+		return func(f *os.File) error { return blankDisk(ctx, f, disk.Size, h.settings.chain(disk)) }
+	}
+	_, err := tree.Update(ctx)
+	return wrapped(err)
+}
+
+// tree describes the copy of the old directory's contents into a directory.
+func (h *Home) tree(to string) *treecopy.Tree {
+	return &treecopy.Tree{
+		Pace: treecopy.Pace{Bandwidth: h.Bandwidth, Copied: h.Copied}, From: h.from, To: to,
+		Skip: func(rel string, d fs.DirEntry) bool { return rel == moveMark || durable.IsTemporary(d) },
+	}
 }
 
 // DataSize returns how much space the files in the old directory take, in bytes.
-func (h *Home) DataSize() (need int64, err error) {
-	err = filepath.WalkDir(h.from, func(_ string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		info, err := d.Info()
-		if err == nil {
-			need += info.Sys().(*syscall.Stat_t).Blocks * 512
-		}
-		return err
-	})
+func (h *Home) DataSize() (int64, error) {
+	need, err := treecopy.Size(h.from)
 	if err != nil {
 		return 0, fmt.Errorf("vm: read the directory of %s: %w", h.settings.Name, err)
 	}
 	return need, nil
 }
 
-// checkFreeSpace checks that the volume has enough free space, as far as that is known.
 func (h *Home) checkFreeSpace() error {
 	need, err := h.DataSize()
 	if err != nil {
 		return err
 	}
+	return checkSpaceBeside(h.to, h.settings.Name, need)
+}
+
+// checkSpaceBeside checks that the volume whose root has dir has enough free space, as far as that is known.
+func checkSpaceBeside(dir, name string, need int64) error {
 	var st unix.Statfs_t
-	if err := unix.Statfs(filepath.Dir(h.to), &st); err != nil {
-		return fmt.Errorf("vm: read the free space on %s: %w", filepath.Dir(h.to), err)
+	if err := unix.Statfs(filepath.Dir(dir), &st); err != nil {
+		return fmt.Errorf("vm: read the free space on %s: %w", filepath.Dir(dir), err)
 	}
-	if free := max(int64(st.Bavail)*st.Bsize, trash.AvailableBeside(h.to)); free < need {
-		return fmt.Errorf("vm: %s has %d bytes free, but %s needs %d: free some space there", filepath.Dir(h.to), free, h.settings.Name, need)
+	if free := max(int64(st.Bavail)*st.Bsize, trash.AvailableBeside(dir)); free < need {
+		return fmt.Errorf("vm: %s has %d bytes free, but %s needs %d: free some space there", filepath.Dir(dir), free, name, need)
 	}
 	return nil
-}
-
-// copyEntry copies one entry of the directory. Users may write to both directories meanwhile, so it follows no link to the entry.
-func (h *Home) copyEntry(ctx context.Context, path, rel string, d fs.DirEntry, blank bool) error {
-	info, err := d.Info()
-	if err != nil {
-		return fmt.Errorf("vm: %w", err)
-	}
-	if !d.IsDir() && d.Type() != fs.ModeSymlink && !d.Type().IsRegular() {
-		return fmt.Errorf("vm: %s is not a file, directory or link: remove it from the VM's directory", path)
-	}
-	from, err := beneath.Subdir(h.from, filepath.Dir(rel), 0)
-	if err != nil {
-		return wrapped(err)
-	}
-	defer from.Close()
-	to, err := beneath.Subdir(h.to, filepath.Dir(rel), 0)
-	if err != nil {
-		return wrapped(err)
-	}
-	defer to.Close()
-	switch {
-	case d.IsDir():
-		return wrapped(beneath.In(h.to, rel, 0o700, func(made string) error { return copyOwnerAndMode(made, info) }))
-	case d.Type() == fs.ModeSymlink:
-		return wrapped(copyLink(from, to, d.Name()))
-	}
-	dst, err := beneath.Entry(to, d.Name(), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
-	if err != nil {
-		return wrapped(err)
-	}
-	if disk, isDisk := h.settings.diskAt(rel); isDisk && blank {
-		err = blankDisk(ctx, dst, disk.Size, h.settings.chain(disk))
-	} else {
-		err = h.copyFile(ctx, from, d.Name(), dst)
-	}
-	if err == nil {
-		err = copyOwnerAndMode(beneath.Path(dst), info)
-	}
-	return wrapped(errors.Join(err, dst.Close()))
-}
-
-// copyLink copies a link between two open directories, with its owner, which decides whether it is followed.
-func copyLink(from, to *os.File, name string) error {
-	target, owner, err := beneath.ReadLink(from, name)
-	if err != nil {
-		return err
-	}
-	path := filepath.Join(beneath.Path(to), name)
-	if err := os.Symlink(target, path); err != nil {
-		return err
-	}
-	return os.Lchown(path, int(owner.Uid), int(owner.Gid))
 }
 
 func wrapped(err error) error {
@@ -240,15 +189,6 @@ func wrapped(err error) error {
 		return fmt.Errorf("vm: copy the VM's directory: %w", err)
 	}
 	return nil
-}
-
-// copyOwnerAndMode gives a copy the owner and mode of the original. path stands for a descriptor of the copy.
-func copyOwnerAndMode(path string, info fs.FileInfo) error {
-	st := info.Sys().(*syscall.Stat_t)
-	if err := os.Chown(path, int(st.Uid), int(st.Gid)); err != nil {
-		return err
-	}
-	return os.Chmod(path, info.Mode().Perm())
 }
 
 // blankDisk makes a new file an empty image that takes the place of the last file of a disk.
@@ -268,18 +208,6 @@ func blankDisk(ctx context.Context, f *os.File, size int64, chain []layer) error
 	}.Run(ctx)
 }
 
-func (h *Home) copyFile(ctx context.Context, dir *os.File, name string, dst *os.File) error {
-	src, err := beneath.Entry(dir, name, os.O_RDONLY, 0)
-	if err != nil {
-		return err
-	}
-	defer src.Close()
-	if err := (sparse.Copy{From: src, Bandwidth: h.Bandwidth, Progress: h.Copied}).To(ctx, dst); err != nil {
-		return err
-	}
-	return dst.Sync()
-}
-
 // Settle makes the new directory's contents durable, and marks the old directory with the move's number. From
 // then on the VM may use the new directory.
 func (h *Home) Settle() error {
@@ -291,14 +219,7 @@ func (h *Home) Settle() error {
 }
 
 // syncTree makes a directory with all that it contains durable.
-func syncTree(folder string) error {
-	return wrapped(filepath.WalkDir(folder, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.Type() == fs.ModeSymlink {
-			return err
-		}
-		return syncPath(path)
-	}))
-}
+func syncTree(folder string) error { return wrapped(treecopy.Sync(folder)) }
 
 // mark writes a move's number to a directory, durably. It uses no temporary file, which a crash would leave
 // behind: nothing depends on the previous mark, nor on this one before it is complete.

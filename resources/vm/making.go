@@ -57,6 +57,9 @@ func SweepIncomplete(volumeRoot string) (remains bool, fault error) {
 	return fault != nil || err != nil || slices.ContainsFunc(entries, isIncomplete), fault
 }
 
+// IsSwept reports whether an entry in the root of a volume is a directory that is being built or deleted.
+func IsSwept(e os.DirEntry) bool { return isIncomplete(e) || deletedFolder.MatchString(e.Name()) }
+
 func isIncomplete(e os.DirEntry) bool {
 	return e.IsDir() && strings.HasPrefix(e.Name(), ".") && strings.Contains(e.Name(), makingMark)
 }

@@ -53,12 +53,13 @@ func (m *Machine) movable() []int {
 }
 
 // Mirrorable returns the settings for the copy of a running VM: the current settings, with the actual disk
-// sizes. The error names what a mirror would lose.
+// sizes, and WithoutOwnMedia. The error names what a mirror would lose.
 func (m *Machine) Mirrorable(ctx context.Context) (Settings, error) {
 	s, err := m.Now(ctx)
 	if err != nil {
 		return s, err
 	}
+	s = s.WithoutOwnMedia()
 	s.Disks = slices.Clone(s.Disks)
 	return s, m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		using, err := q.QueryBlock(ctx)
@@ -66,21 +67,37 @@ func (m *Machine) Mirrorable(ctx context.Context) (Settings, error) {
 			return err
 		}
 		for _, i := range m.movable() {
-			at := diskAt(using, s.number(i))
-			if at < 0 {
-				return fmt.Errorf("disk %d is missing", i)
-			}
-			image := using[at].Image
-			if n := len(image.Snapshots); n > 0 {
-				return fmt.Errorf("%s contains %d snapshots (the first is %q), which cannot be moved while the VM runs: "+
-					"stop the VM and move it then, or delete them with `qemu-img snapshot -d`", s.Disks[i].Path, n, image.Snapshots[0].Name)
-			}
-			if image.VirtualSize > 0 {
-				s.Disks[i].Size = image.VirtualSize
+			if s.Disks[i].Size, err = s.mirrorableSize(using, i); err != nil {
+				return err
 			}
 		}
 		return nil
 	})
+}
+
+// WithoutOwnMedia returns the settings without the ISO images in the VM's directory. They do not keep a running VM from moving,
+// because EndMirror reopens them.
+func (s Settings) WithoutOwnMedia() Settings {
+	for _, path := range []*string{&s.ISO, &s.Drivers} {
+		if filepath.IsLocal(*path) {
+			*path = ""
+		}
+	}
+	return s
+}
+
+// mirrorableSize returns the actual size of a disk. The error names what a mirror would lose.
+func (s Settings) mirrorableSize(using []qmp.BlockNode, i int) (int64, error) {
+	at := diskAt(using, s.number(i))
+	if at < 0 {
+		return 0, fmt.Errorf("disk %d is missing", i)
+	}
+	image := using[at].Image
+	if n := len(image.Snapshots); n > 0 {
+		return 0, fmt.Errorf("%s contains %d snapshots (the first is %q), which cannot be moved while the VM runs: "+
+			"stop the VM and move it then, or delete them with `qemu-img snapshot -d`", s.Disks[i].Path, n, image.Snapshots[0].Name)
+	}
+	return cmp.Or(image.VirtualSize, s.Disks[i].Size), nil
 }
 
 // diskAt returns the index of a disk's node among block nodes, or -1.
@@ -102,9 +119,9 @@ func (m *Machine) Mirror(ctx context.Context, folder string, move uint64, speed 
 		if err != nil {
 			return err
 		}
-		disks := m.movable()
+		s, disks := m.Settings(), m.movable()
 		for _, i := range disks {
-			if err := m.mirror(ctx, q, using, i, folder, move, speed/int64(len(disks))); err != nil {
+			if err := m.mirror(ctx, q, using, i, folder, s.chain(s.Disks[i]), move, speed/int64(len(disks))); err != nil {
 				return err
 			}
 		}
@@ -112,14 +129,17 @@ func (m *Machine) Mirror(ctx context.Context, folder string, move uint64, speed 
 	})
 }
 
-func (m *Machine) mirror(ctx context.Context, q *qmp.Monitor, using []qmp.BlockNode, i int, folder string, move uint64, speed int64) error {
+// mirror starts copying a disk to the last of the files in copies.
+func (m *Machine) mirror(
+	ctx context.Context, q *qmp.Monitor, using []qmp.BlockNode, i int, folder string, copies []layer, move uint64, speed int64,
+) error {
 	s := m.Settings()
 	d, number := s.Disks[i], s.number(i)
 	at := diskAt(using, number)
 	if at < 0 {
 		return fmt.Errorf("disk %d is missing", i)
 	}
-	target, err := m.openChain(ctx, q, movedNode(number, move), folder, s.chain(d))
+	target, err := m.openChain(ctx, q, movedNode(number, move), folder, copies)
 	if err != nil {
 		return err
 	}
@@ -132,10 +152,14 @@ func (m *Machine) mirror(ctx context.Context, q *qmp.Monitor, using []qmp.BlockN
 // Mirrored returns the mirrors' progress in bytes, and whether all copies are in sync. The error comes from a
 // failed mirror.
 func (m *Machine) Mirrored(ctx context.Context) (copied, total int64, equal bool, err error) {
+	return m.mirrored(ctx, len(m.movable()))
+}
+
+func (m *Machine) mirrored(ctx context.Context, disks int) (copied, total int64, equal bool, err error) {
 	equal = true
 	err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		jobs, err := mirrors(ctx, q)
-		if err == nil && len(jobs) < len(m.movable()) {
+		if err == nil && len(jobs) < disks {
 			err = errors.New("the mirror job of a disk no longer exists")
 		}
 		for _, j := range jobs {
@@ -217,13 +241,24 @@ func untilMirrors(ctx context.Context, q *qmp.Monitor, wanted func(qmp.Job) (boo
 // continues with the copies in that directory; otherwise with its old disks. A retry completes the remaining
 // steps. ErrSplit means that the VM must be killed.
 func (m *Machine) EndMirror(ctx context.Context, move uint64, lives string) error {
+	if lives == "" || m.Folder() == lives { // the process may have been started there
+		return m.endMirror(ctx, move, nil)
+	}
+	if err := m.endMirror(ctx, move, m.movable()); err != nil {
+		return err
+	}
+	m.useMediaIn(ctx, lives)
+	return m.updateRecord(func(r *record) { r.Folder = lives })
+}
+
+// endMirror ends all mirrors. The disks with the numbers in moved continue with their copies.
+func (m *Machine) endMirror(ctx context.Context, move uint64, moved []int) error {
 	ctx, cancel := context.WithTimeout(ctx, mirrorTimeout)
 	defer cancel()
-	goes := lives != "" && m.Folder() != lives // otherwise the process was started there
-	err := m.withMonitor(ctx, func(q *qmp.Monitor) error {
+	return m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		jobs, err := mirrors(ctx, q)
-		if err == nil && goes {
-			err = m.switchToCopies(ctx, q, jobs, move)
+		if err == nil && len(moved) > 0 {
+			err = m.switchToCopies(ctx, q, jobs, move, moved)
 		}
 		if err == nil {
 			err = endMirrors(ctx, q)
@@ -236,14 +271,10 @@ func (m *Machine) EndMirror(ctx context.Context, move uint64, lives string) erro
 		}
 		return closeUnused(ctx, q, diskNode)
 	})
-	if err != nil || !goes {
-		return err
-	}
-	return m.updateRecord(func(r *record) { r.Folder = lives })
 }
 
 // switchToCopies switches the VM to the mirrored copies.
-func (m *Machine) switchToCopies(ctx context.Context, q *qmp.Monitor, jobs []qmp.Job, move uint64) error {
+func (m *Machine) switchToCopies(ctx context.Context, q *qmp.Monitor, jobs []qmp.Job, move uint64, disks []int) error {
 	var err error
 	for _, j := range jobs {
 		if j.Status == qmp.JobPending && err == nil {
@@ -256,7 +287,7 @@ func (m *Machine) switchToCopies(ctx context.Context, q *qmp.Monitor, jobs []qmp
 	if err != nil {
 		return errors.Join(ErrSplit, err)
 	}
-	return m.checkAllMoved(ctx, q, move)
+	return m.checkAllMoved(ctx, q, move, disks)
 }
 
 // resumeIfPaused resumes a VM that HoldMirror has paused.
@@ -268,13 +299,13 @@ func resumeIfPaused(ctx context.Context, q *qmp.Monitor) error {
 	return err
 }
 
-// checkAllMoved returns ErrSplit unless all disks in the VM's directory use the storage move's copies.
-func (m *Machine) checkAllMoved(ctx context.Context, q *qmp.Monitor, move uint64) error {
+// checkAllMoved returns ErrSplit unless the disks with these numbers use the storage move's copies.
+func (m *Machine) checkAllMoved(ctx context.Context, q *qmp.Monitor, move uint64, disks []int) error {
 	using, err := q.QueryBlock(ctx)
 	if err != nil {
 		return err
 	}
-	for _, i := range m.movable() {
+	for _, i := range disks {
 		s := m.Settings()
 		node := NodeOf(movedNode(s.number(i), move), s.top(s.Disks[i]).path)
 		if !slices.ContainsFunc(using, func(n qmp.BlockNode) bool { return n.Name == node }) {

@@ -42,6 +42,7 @@ func (h *Host) Restore(ctx context.Context, folder, path string, want StateInfo)
 		return nil, fmt.Errorf("%w: it was saved with %s, but this node runs VMs with %s: start it on a node like the one that saved it",
 			ErrState, head.Accel, a.accel())
 	}
+	head.Settings = head.Settings.withMovedFiles(ctx, folder)
 	if head.Settings, err = head.Settings.withOverlays(ctx, folder); err != nil { // the overlays may have been merged since
 		return nil, err
 	}
