@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/depend"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/protection/schedule"
@@ -73,13 +74,8 @@ func (d *Database) backupTargetRemove(c *pb.Command, k *pb.BackupTargetRemove) *
 	if d.s.BackupTargets[k.Name] == nil {
 		return notFound(catalog.NoSuchBackupTarget.With(k.Name))
 	}
-	for _, name := range slices.Sorted(maps.Keys(d.s.BackupSchedules)) {
-		if d.s.BackupSchedules[name].Target == k.Name {
-			return refuse(pb.Code_CODE_REFUSED, catalog.BackupTargetScheduled.With(name, k.Name))
-		}
-	}
-	if err := CheckUnused(d.s, &pb.FillSource{Target: k.Name}); err != nil {
-		return refuse(pb.Code_CODE_REFUSED, catalog.BackupTargetInUse.With(k.Name, message.OfError(err)))
+	if res := d.refuseNeeded(depend.Target, k.Name); res != nil {
+		return res
 	}
 	for _, g := range d.withBackups() {
 		d.cancelBackups(c, g, catalog.TargetWasRemoved.With(), func(j *pb.BackupJob) bool { return j.Target == k.Name })

@@ -21,6 +21,8 @@ func (d *Database) applyCheckpoint(c *pb.Command) *pb.Result {
 		return d.checkpointCreate(c, k.CheckpointCreate)
 	case *pb.Command_CheckpointRevert:
 		return d.checkpointRevert(c, k.CheckpointRevert)
+	case *pb.Command_CheckpointRename:
+		return d.checkpointRename(c, k.CheckpointRename)
 	case *pb.Command_CheckpointDelete:
 		return d.checkpointDelete(c, k.CheckpointDelete)
 	case *pb.Command_CheckpointsBegin:
@@ -119,6 +121,33 @@ func (d *Database) checkpointCreate(c *pb.Command, k *pb.CheckpointCreate) *pb.R
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	return request(c, g, &pb.CheckpointRequest{Name: name, Memory: k.Memory, Freeze: k.Freeze && isOnline(g)})
+}
+
+func (d *Database) checkpointRename(c *pb.Command, k *pb.CheckpointRename) *pb.Result {
+	g, res := d.machineFor(k.Group)
+	if res != nil {
+		return res
+	}
+	renamed, res := usableCheckpoint(g, k.Id)
+	if res = cmp.Or(res, d.admitAtOnce(c, g.Name, opCheckpoint)); res != nil {
+		return res
+	}
+	var names []string
+	for _, other := range UsableCheckpoints(g.Checkpoints) {
+		if other.Id != renamed.Id {
+			names = append(names, other.Name)
+		}
+	}
+	if slices.Contains(names, k.Name) {
+		return refuse(pb.Code_CODE_INVALID, catalog.CheckpointExists.With(g.Name, k.Name))
+	}
+	if err := CodedCheckNewLabel(d.s, catalog.NounCheckpoint.With(), k.Name, slices.Values(names)); err != nil {
+		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
+	}
+	d.event(c, g.Name, catalog.CheckpointRenamed.With(renamed.Name, g.Name, k.Name))
+	renamed.Name = k.Name
+	g.Checkpoints.Revision++
+	return ok()
 }
 
 // freeCheckpointName returns a numbered name that comes after all those that are taken.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/depend"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/mutant"
@@ -52,8 +53,8 @@ func (d *Database) nodeRemove(c *pb.Command, k *pb.NodeRemove) *pb.Result {
 	if n == nil {
 		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	}
-	if has := d.somethingOwned(n.Id); has != "" {
-		return refuse(pb.Code_CODE_REFUSED, catalog.NodeMustBeEmptied.With(n.Name, has))
+	if why := depend.Refusal(depend.Object{Kind: depend.Node, Name: n.Name}, d.usersOfNode(n)); !why.IsZero() {
+		return refuse(pb.Code_CODE_REFUSED, why)
 	}
 	if n.State != pb.NodeState_NODE_STATE_DOWN || !fencedWhereReached(d.s, n) {
 		return refuse(pb.Code_CODE_REFUSED, catalog.NodeNotStopped.With(n.Name))
@@ -72,22 +73,17 @@ func (d *Database) nodeRemove(c *pb.Command, k *pb.NodeRemove) *pb.Result {
 	return ok()
 }
 
-// somethingOwned returns the name of a group or volume that a node owns, coordinates or is about to get, or
-// an empty string.
-func (d *Database) somethingOwned(id uint64) string {
-	for _, name := range slices.Sorted(maps.Keys(d.s.Groups)) {
-		// The cluster group gets another owner after this node has left.
-		if g := d.s.Groups[name]; g.Type != TypeCluster && (g.Owner == id || g.Migration.GetTo() == id) &&
-			volumeWhere(g, func(volume string) bool { return d.lunLost(id, volume) }) == "" {
-			return name
+// usersOfNode returns the groups and volumes that a node owns, coordinates or is about to get, and that hold up its removal.
+func (d *Database) usersOfNode(n *pb.Node) []depend.Object {
+	isLost := func(volume string) bool { return d.lunLost(n.Id, volume) }
+	users := depend.UsersOf(depend.All(d.s), depend.Object{Kind: depend.Node, Name: n.Name})
+	return slices.DeleteFunc(users, func(user depend.Object) bool {
+		if user.Kind == depend.Volume {
+			return isLost(user.Name)
 		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(d.s.Volumes)) {
-		if d.s.Volumes[name].Coordinator == id && !d.lunLost(id, name) {
-			return name
-		}
-	}
-	return ""
+		g := d.s.Groups[user.Name]
+		return g.Type == TypeCluster || volumeWhere(g, isLost) != "" // the cluster group gets another owner after this node has left
+	})
 }
 
 // nodeLeave begins or cancels the removal of a node. A node that is up stops by itself, and one

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/depend"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/mutant"
@@ -26,6 +27,8 @@ func (d *Database) applyPeer(c *pb.Command) *pb.Result {
 		return d.peerAdd(c, k.PeerAdd)
 	case *pb.Command_PeerSet:
 		return d.peerSet(c, k.PeerSet)
+	case *pb.Command_PeerMove:
+		return d.peerMove(c, k.PeerMove)
 	case *pb.Command_PeerRemove:
 		return d.peerRemove(c, k.PeerRemove)
 	case *pb.Command_PeerHeard:
@@ -47,6 +50,15 @@ func (d *Database) peerAdd(c *pb.Command, k *pb.PeerAdd) *pb.Result {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	was := d.s.Peers[p.Name]
+	volume := p.Volume
+	if k.Secret != nil {
+		volume = invited.GetPeer().GetVolume()
+	}
+	if was == nil && volume != "" && FormatOf(d.s) >= RemovalFormat {
+		if res := d.refuseDiskVolumes([]string{volume}); res != nil {
+			return res
+		}
+	}
 	switch {
 	case p.Name == d.s.Cluster.Name:
 		return refuse(pb.Code_CODE_REFUSED, catalog.PeerHasSameName.With(p.Name))
@@ -61,6 +73,7 @@ func (d *Database) peerAdd(c *pb.Command, k *pb.PeerAdd) *pb.Result {
 		d.s.Invitation = nil
 	}
 	p.Unconfirmed = was.GetUnconfirmed()
+	p.HeldBy = was.GetHeldBy()
 	p.Silent, p.CodedSilent = "", nil
 	p.SilentMs = 0
 	if was != nil && p.Bandwidth == 0 {
@@ -95,6 +108,65 @@ func (d *Database) peerSet(c *pb.Command, k *pb.PeerSet) *pb.Result {
 	return ok()
 }
 
+// peerMove holds a peer's restore points back for the last pass of their copy, or commits the volume of that copy.
+func (d *Database) peerMove(c *pb.Command, k *pb.PeerMove) *pb.Result {
+	p, task := d.s.Peers[k.Name], claimByID(d.s, c.Claim)
+	switch to := d.s.Volumes[k.To]; {
+	case p == nil:
+		return noPeer(k.Name)
+	case task == nil || task.CancelledBy != "":
+		return refuseLostClaim(d.s, c.Claim)
+	case k.To == p.Volume: // the move has failed, or this command was committed before
+		p.HeldBy = 0
+		return ok()
+	case to == nil:
+		return notFound(catalog.NoSuchVolume.With(k.To))
+	case wantsClosed(to):
+		return refuse(pb.Code_CODE_REFUSED, catalog.TargetVolumeClosed.With(k.To))
+	case !k.Hold && !k.WithoutPoints && p.HeldBy != task.Id:
+		return refuse(pb.Code_CODE_STALE, catalog.ReplicasBeingMoved.With(p.Name))
+	}
+	if why := ReplicasInUse(d.s, p.Name); !why.IsZero() {
+		return refuse(pb.Code_CODE_REFUSED, why)
+	}
+	if k.Hold {
+		p.HeldBy = task.Id
+		return ok()
+	}
+	for _, r := range d.s.Replicas {
+		if k.WithoutPoints && r.Peer == p.Name && r.Role == standby {
+			r.Point = nil
+		}
+	}
+	d.event(c, p.Name, catalog.PeerMoved.With(p.Name, k.To, p.Volume))
+	p.Volume, p.HeldBy = k.To, 0
+	return ok()
+}
+
+// ReplicasInUse returns which operation reads the restore points of a peer's replicas, or an empty text.
+func ReplicasInUse(s *pb.State, peer string) message.Text {
+	if err := CheckUnused(s, &pb.FillSource{Peer: peer}); err != nil {
+		return message.OfError(err)
+	}
+	for _, st := range Standings(s, peer) {
+		for _, a := range claimsOn(s, st.Machine) {
+			if a.op == opRestore {
+				return a.describe()
+			}
+		}
+	}
+	return message.Text{}
+}
+
+// refuseMovingStore refuses a restore point whose store is being moved, or has moved since its transfer began. The peer sends it again.
+func (d *Database) refuseMovingStore(k *pb.ReplicaReceive) *pb.Result {
+	p := d.s.Peers[k.Peer]
+	if claimByID(d.s, p.HeldBy) != nil || k.Volume != "" && k.Volume != p.Volume {
+		return refuse(pb.Code_CODE_REFUSED, catalog.ReplicasBeingMoved.With(p.Name))
+	}
+	return nil
+}
+
 // MinPeerBandwidth is the lowest bandwidth limit for a peer, in bytes per second. Below it, the peer would
 // mistake the pauses between chunks of concurrent transfers for a broken link.
 const MinPeerBandwidth = 64 << 10
@@ -103,10 +175,13 @@ func (d *Database) peerRemove(c *pb.Command, k *pb.PeerRemove) *pb.Result {
 	if d.s.Peers[k.Name] == nil {
 		return noPeer(k.Name)
 	}
-	for _, st := range Standings(d.s, k.Name) {
-		if st.Role != ended {
-			return refuse(pb.Code_CODE_REFUSED, catalog.PeerInUse.With(st.Machine, k.Name))
-		}
+	peer := depend.Object{Kind: depend.Peer, Name: k.Name}
+	users := depend.UsersOf(depend.All(d.s), peer)
+	if FormatOf(d.s) < RemovalFormat { // earlier versions ignore a VM whose disks are still being copied from the peer's restore points
+		users = slices.DeleteFunc(users, func(user depend.Object) bool { return user.Kind != depend.Replica })
+	}
+	if why := depend.Refusal(peer, users); !why.IsZero() {
+		return refuse(pb.Code_CODE_REFUSED, why)
 	}
 	maps.DeleteFunc(d.s.Replicas, func(_ string, r *pb.Replica) bool { return r.Peer == k.Name })
 	delete(d.s.Peers, k.Name)

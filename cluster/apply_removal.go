@@ -8,6 +8,9 @@ import (
 	"quorate/internal/catalog"
 )
 
+// RemovalFormat is the format from which disks move alone, volumes are drained, and a peer prevents the removal of its volume.
+const RemovalFormat = 17
+
 // refuseNeeded refuses the removal of an object that another one needs.
 func (d *Database) refuseNeeded(kind depend.Kind, name string) *pb.Result {
 	object := depend.Object{Kind: kind, Name: name}
@@ -43,4 +46,16 @@ func (d *Database) portalRemove(c *pb.Command, k *pb.PortalRemove) *pb.Result {
 		d.event(c, k.Portal, catalog.PortalRemoved.With(k.Portal))
 	}
 	return ok()
+}
+
+// refuseSecondDrain allows one drain of a volume at a time. Two in opposite directions could each take the other's original for a
+// copy, and remove both.
+func (d *Database) refuseSecondDrain(k *pb.TaskBegin) *pb.Result {
+	for _, t := range d.s.Claims {
+		if k.Operation == opVolumeDrain && t.Operation == opVolumeDrain {
+			other := activity{op: t.Operation, detail: t.CodedDetail.Text(t.Detail), task: t}
+			return refuse(pb.Code_CODE_REFUSED, other.describe())
+		}
+	}
+	return nil
 }

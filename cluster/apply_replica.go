@@ -194,6 +194,9 @@ func (d *Database) replicaReceive(c *pb.Command, k *pb.ReplicaReceive) *pb.Resul
 	if d.s.Peers[k.Peer] == nil {
 		return noPeer(k.Peer)
 	}
+	if res := d.refuseMovingStore(k); res != nil {
+		return res
+	}
 	if err := CodedCheckLabel(d.s, catalog.NounMachine.With(), theirs.GetMachine()); err != nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}

@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"maps"
+	"path"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
@@ -50,7 +52,7 @@ func refuseVolumeCopying(s *pb.State, volume string) *pb.Result {
 
 func (d *Database) storageMoveStart(c *pb.Command, k *pb.StorageMoveStart) *pb.Result {
 	g, to := d.s.Groups[k.Group], d.s.Volumes[k.To]
-	switch busy := d.admit(c, k.Group, opStorageMove); {
+	switch busy, misfit := d.admit(c, k.Group, opStorageMove), d.refuseMovedPart(g, k); {
 	case g == nil:
 		return notFound(catalog.NoSuchGroup.With(k.Group))
 	case g.Type == TypeCluster:
@@ -63,10 +65,8 @@ func (d *Database) storageMoveStart(c *pb.Command, k *pb.StorageMoveStart) *pb.R
 		return busy
 	case g.Saved != nil:
 		return refuse(pb.Code_CODE_REFUSED, catalog.StorageMoveOfSavedVM.With(g.Name))
-	case len(g.DiskVolumes) > 0 && len(g.Checkpoints.GetList()) > 0 && isOnline(g) && k.To != g.Volume:
-		return refuse(pb.Code_CODE_REFUSED, catalog.StorageMoveWithCheckpoints.With(g.Name, g.DiskVolumes[0]))
-	case k.To == g.Volume:
-		return refuse(pb.Code_CODE_REFUSED, catalog.AlreadyOnNode.With(g.Name, k.To))
+	case misfit != nil:
+		return misfit
 	case wantsClosed(to):
 		return refuse(pb.Code_CODE_REFUSED, catalog.TargetVolumeClosed.With(k.To))
 	case k.Bandwidth > maxRate:
@@ -80,10 +80,39 @@ func (d *Database) storageMoveStart(c *pb.Command, k *pb.StorageMoveStart) *pb.R
 	}
 	d.s.NextMigration++
 	g.StorageMove = &pb.StorageMove{
-		Id: d.s.NextMigration, From: g.Volume, To: k.To, Step: pb.StorageStep_STORAGE_STEP_COPYING, Bandwidth: k.Bandwidth,
+		Id: d.s.NextMigration, From: cmp.Or(k.From, g.Volume), To: k.To, Step: pb.StorageStep_STORAGE_STEP_COPYING, Bandwidth: k.Bandwidth,
+		Disk: k.Disk, MovedDisk: k.MovedDisk,
 	}
-	d.event(c, g.Name, catalog.StorageMoveStarted.With(g.Name, g.Volume, k.To))
+	if k.Disk == "" {
+		d.event(c, g.Name, catalog.StorageMoveStarted.With(g.Name, g.Volume, k.To))
+	} else {
+		d.event(c, g.Name, catalog.DiskMoveStarted.With(path.Base(k.Disk), g.Name, k.From, k.To))
+	}
 	return &pb.Result{Number: g.StorageMove.Id}
+}
+
+// refuseMovedPart returns why the directory or the disk that a command names cannot move, or nil. g may be nil.
+func (d *Database) refuseMovedPart(g *pb.Group, k *pb.StorageMoveStart) *pb.Result {
+	runsOnLayers := len(g.GetCheckpoints().GetList()) > 0 && isOnline(g)
+	switch isDisk := k.Disk != ""; {
+	case isDisk != (k.From != "") || isDisk != (k.MovedDisk != ""):
+		return refuse(pb.Code_CODE_INVALID, catalog.MovedDiskAbsent.With(k.Group, k.Disk))
+	case k.To == cmp.Or(k.From, g.GetVolume()):
+		return refuse(pb.Code_CODE_REFUSED, catalog.AlreadyOnNode.With(k.Group, k.To))
+	case !isDisk && runsOnLayers && len(g.DiskVolumes) > 0:
+		return refuse(pb.Code_CODE_REFUSED, catalog.StorageMoveWithCheckpoints.With(g.Name, g.DiskVolumes[0]))
+	case !isDisk:
+		return nil
+	case runsOnLayers:
+		return refuse(pb.Code_CODE_REFUSED, catalog.DiskMoveWithCheckpoints.With(g.Name))
+	case k.Home != g.GetVolume():
+		return refuse(pb.Code_CODE_STALE, catalog.VMMovedRunAgain.With(k.Group))
+	case d.s.Volumes[k.From] == nil:
+		return notFound(catalog.NoSuchVolume.With(k.From))
+	case wantsClosed(d.s.Volumes[k.From]):
+		return refuse(pb.Code_CODE_REFUSED, catalog.VMVolumeInMaintenance.With(k.Group, k.From))
+	}
+	return nil
 }
 
 // describeStorageMove returns which part of a move is not finished.
@@ -146,11 +175,29 @@ func (d *Database) storageMoveSwitch(c *pb.Command, k *pb.StorageMoveSwitch) *pb
 	case d.s.Volumes[m.To] == nil:
 		return notFound(catalog.NoSuchVolume.With(m.To))
 	}
-	g.Volume = m.To
 	m.Step = pb.StorageStep_STORAGE_STEP_CLEANING
 	m.Moved = true
+	if m.Disk != "" {
+		d.switchDisk(c, g, m)
+		return ok()
+	}
+	g.Volume = m.To
 	d.event(c, g.Name, catalog.StorageMoved.With(g.Name, m.To, m.From))
 	return ok()
+}
+
+// switchDisk commits the new path of a disk. The owner writes it to the VM's directory before it removes the old file, and before each
+// start until then. The VM keeps the old volume until the owner releases it.
+func (d *Database) switchDisk(c *pb.Command, g *pb.Group, m *pb.StorageMove) {
+	if path.IsAbs(m.MovedDisk) {
+		g.DiskVolumes = slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(g.DiskVolumes), m.To))))
+	}
+	for _, disk := range g.Checkpoints.GetDisks() {
+		if disk.Path == m.Disk {
+			disk.Path = m.MovedDisk
+		}
+	}
+	d.event(c, g.Name, catalog.DiskMoved.With(path.Base(m.Disk), g.Name, m.To, m.From))
 }
 
 // storageMoveFail cancels a storage move, so that a later switch is refused. Cancelling is possible until the
@@ -182,7 +229,11 @@ func (d *Database) cancelStorageMove(c *pb.Command, g *pb.Group, reason message.
 	if !m.Begun {
 		m.Step = pb.StorageStep_STORAGE_STEP_ENDED
 	}
-	d.event(c, g.Name, catalog.StorageMoveFailed.With(g.Name, m.From, m.To, reason))
+	if m.Disk == "" {
+		d.event(c, g.Name, catalog.StorageMoveFailed.With(g.Name, m.From, m.To, reason))
+	} else {
+		d.event(c, g.Name, catalog.DiskMoveFailed.With(path.Base(m.Disk), g.Name, m.From, m.To, reason))
+	}
 }
 
 // storageMoveEnd records that the remaining files were removed, or are left for later.

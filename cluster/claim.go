@@ -72,6 +72,9 @@ func (d *Database) taskBegin(c *pb.Command, k *pb.TaskBegin) *pb.Result {
 	case !d.up(k.Node) || n.Epoch != k.NodeEpoch:
 		return refuse(pb.Code_CODE_REFUSED, catalog.AskAnotherNode.With(d.nodeName(k.Node)))
 	}
+	if res := d.refuseSecondDrain(k); res != nil {
+		return res
+	}
 	if op.kind != byHandlerAside {
 		if res := d.refuseClaim(c, k); res != nil {
 			return res

@@ -380,7 +380,7 @@ func removalCommands(in Input) []*pb.Command {
 		if votes && !mutant.On("removed with its vote") {
 			continue
 		}
-		if n := s.Nodes[id]; n.State == pb.NodeState_NODE_STATE_DOWN && fencedWhereReached(s, n) && d.somethingOwned(id) == "" {
+		if n := s.Nodes[id]; n.State == pb.NodeState_NODE_STATE_DOWN && fencedWhereReached(s, n) && len(d.usersOfNode(n)) == 0 {
 			out = append(out, &pb.Command{Kind: &pb.Command_NodeRemove{NodeRemove: &pb.NodeRemove{Node: id}}})
 		}
 	}

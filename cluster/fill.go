@@ -1,10 +1,10 @@
 package cluster
 
 import (
-	"maps"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/depend"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 )
@@ -69,12 +69,8 @@ func CheckUnused(s *pb.State, source *pb.FillSource) error {
 
 // ImportingFrom returns a VM that still needs the imported file with this path, or an empty string.
 func ImportingFrom(s *pb.State, path string) string {
-	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
-		for _, image := range s.Groups[name].GetCheckpoints().GetFill().GetSource().GetImport().GetImages() {
-			if image.Path == path {
-				return name
-			}
-		}
+	if users := depend.UsersOf(depend.All(s), depend.Object{Kind: depend.Image, Name: path}); len(users) > 0 {
+		return users[0].Name
 	}
 	return ""
 }

@@ -15,6 +15,8 @@ import (
 type RemoveLeftover struct {
 	Volume, Folder string
 	Move           uint64
+	// File is set if only that file is removed. It is relative to Folder, unless it is absolute.
+	File string
 }
 
 // Lane implements Action.
@@ -24,7 +26,7 @@ func (a RemoveLeftover) Lane() string { return fmt.Sprintf("leftover/%d", a.Move
 func leftoverActions(s *pb.State, l Local) (out []Action) {
 	for _, left := range s.Leftovers {
 		if l.Lease && Usable(l, left.Volume) && firstUserOf(s, s.Volumes[left.Volume]) == l.Node {
-			out = append(out, RemoveLeftover{Volume: left.Volume, Folder: left.Folder, Move: left.Move})
+			out = append(out, RemoveLeftover{Volume: left.Volume, Folder: left.Folder, Move: left.Move, File: left.File})
 		}
 	}
 	return out
@@ -44,7 +46,8 @@ func firstUserOf(s *pb.State, v *pb.Volume) uint64 {
 // recordLeftover notes the directory that the move of a group has not removed.
 func (d *Database) recordLeftover(c *pb.Command, g *pb.Group) {
 	volume := leftoverVolume(g.StorageMove)
-	d.s.Leftovers = append(d.s.Leftovers, &pb.Leftover{Volume: volume, Folder: g.Folder, Move: g.StorageMove.Id})
+	left := &pb.Leftover{Volume: volume, Folder: g.Folder, Move: g.StorageMove.Id, File: UnusedDiskFile(g.StorageMove)}
+	d.s.Leftovers = append(d.s.Leftovers, left)
 	d.event(c, g.Name, catalog.StorageMoveLeft.With(g.Name, volume))
 }
 

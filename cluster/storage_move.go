@@ -1,6 +1,9 @@
 package cluster
 
 import (
+	"fmt"
+	"path"
+
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
@@ -15,6 +18,8 @@ type (
 		Move, Epoch             uint64
 		// Bandwidth is the limit of the copy, in bytes per second; 0: no limit.
 		Bandwidth uint64
+		// OneDisk is true if only the disk in the group's StorageMove moves.
+		OneDisk bool
 	}
 	// CleanStorage tells the running VM how its storage move ended, removes the unused directory, and reports
 	// that. If that directory's volume is not Reached, the directory is recorded as a leftover; before
@@ -71,6 +76,7 @@ func hasMovableProcess(s *pb.State, g *pb.Group) bool {
 
 func copyStorage(s *pb.State, l Local, g *pb.Group, mv *pb.StorageMove, running, off bool) []Action {
 	move := MoveStorage{Group: g.Name, Folder: g.Folder, From: mv.From, To: mv.To, Move: mv.Id, Epoch: g.Epoch, Bandwidth: mv.Bandwidth}
+	move.OneDisk = mv.Disk != ""
 	switch {
 	case mv.Begun:
 		return []Action{
@@ -109,4 +115,17 @@ func StorageFinishing(group string, move uint64) *pb.Command {
 // StorageEnded returns the command that reports a move as cleaned up.
 func StorageEnded(group string, move uint64) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_StorageMoveEnd{StorageMoveEnd: &pb.StorageMoveEnd{Group: group, Id: move}}}
+}
+
+// DiskCopyPath returns the hidden file to which a move copies its disk, in the notation of the VM's settings.
+func DiskCopyPath(m *pb.StorageMove) string {
+	return path.Join(path.Dir(m.MovedDisk), fmt.Sprintf(".%s.move-%d", path.Base(m.MovedDisk), m.Id))
+}
+
+// UnusedDiskFile returns the file that the move of a disk leaves to be removed. It is empty for the move of a directory.
+func UnusedDiskFile(m *pb.StorageMove) string {
+	if m.Moved || m.Disk == "" {
+		return m.Disk
+	}
+	return DiskCopyPath(m)
 }

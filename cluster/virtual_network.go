@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/depend"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/quantity"
@@ -159,8 +160,8 @@ func (d *Database) virtualNetworkRemove(c *pb.Command, k *pb.VirtualNetworkRemov
 	if v == nil {
 		return notFound(catalog.NoSuchVirtualNetwork.With(k.Name))
 	}
-	if users := MachinesOn(d.s, v.Name); len(users) > 0 {
-		return refuse(pb.Code_CODE_REFUSED, CodedUsedBy(v.Name, users))
+	if res := d.refuseNeeded(depend.Network, v.Name); res != nil {
+		return res
 	}
 	delete(d.s.VirtualNetworks, v.Name)
 	d.event(c, v.Name, catalog.VirtualNetworkRemoved.With(v.Name))

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/depend"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
@@ -232,6 +233,9 @@ func (d *Database) volumeRemove(c *pb.Command, k *pb.VolumeRemove) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, catalog.VolumeHasVMs.With(v.Name, message.ListOf(on, ", ")))
 	}
 	if res := refuseVolumeCopying(d.s, v.Name); res != nil {
+		return res
+	}
+	if res := d.refuseNeeded(depend.Volume, v.Name); res != nil && k.UnlessNeeded {
 		return res
 	}
 	switch {

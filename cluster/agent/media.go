@@ -225,7 +225,7 @@ func (a *Agent) MediaUsers() (by map[string][]string, unknown []string) {
 	results := make(chan found, len(here)) // buffered, so that a late goroutine does not block
 	for _, volume := range here {
 		go func() {
-			places, err := a.placesOn(volume)
+			places, err := a.PlacesOn(volume)
 			results <- found{volume, places, err}
 		}()
 	}
@@ -250,8 +250,8 @@ func (a *Agent) MediaUsers() (by map[string][]string, unknown []string) {
 	return by, unknown
 }
 
-// placesOn returns all VMs whose directories are on a volume.
-func (a *Agent) placesOn(volume string) ([]vm.Place, error) {
+// PlacesOn returns all VMs whose directories are on a volume.
+func (a *Agent) PlacesOn(volume string) ([]vm.Place, error) {
 	entries, err := os.ReadDir(filepath.Join(a.Server.Opt.StorageDir, volume))
 	if err != nil {
 		return nil, err
@@ -280,7 +280,7 @@ func (a *Agent) PlacesOnVolumes() (all []vm.Place) {
 	here, _ := a.readableVolumes()
 	for _, volume := range here {
 		ctx, cancel := context.WithTimeout(a.Ctx, settingsTimeout)
-		places, _ := Awaited(ctx, func() ([]vm.Place, error) { return a.placesOn(volume) })
+		places, _ := Awaited(ctx, func() ([]vm.Place, error) { return a.PlacesOn(volume) })
 		cancel()
 		all = append(all, places...)
 	}

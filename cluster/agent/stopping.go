@@ -47,7 +47,7 @@ func (a *Agent) LongestStop(ctx context.Context, volume string) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, SettingsRead)
 	defer cancel()
 	// on error the default applies; the VMs stop or hang regardless
-	places, _ := Awaited(ctx, func() ([]vm.Place, error) { return a.placesOn(volume) })
+	places, _ := Awaited(ctx, func() ([]vm.Place, error) { return a.PlacesOn(volume) })
 	longest := vm.DefaultStopTime
 	for _, p := range places {
 		longest = max(longest, p.StopTime())

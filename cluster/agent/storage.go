@@ -41,6 +41,8 @@ type storageMoves struct {
 	copies map[string]*copied // by VM
 	// holding contains the VMs whose disk I/O is blocked for a switch. No other action touches them.
 	holding map[string]bool
+	// adopting has the VMs whose settings are getting the new path of a disk.
+	adopting Lanes
 }
 
 // copied is the progress of a copy, in bytes.
@@ -159,11 +161,8 @@ func (v *storageMoves) copyAndSwitch(ctx, wanted context.Context, act cluster.Mo
 	if err := v.awaitBackupEnd(wanted, act.Group); err != nil {
 		return causeOr(wanted, err)
 	}
-	from, to := v.home(act.From, act.Folder), v.home(act.To, act.Folder)
-	mc := v.a.Machine(act.Group)
-	home, err := v.a.World.Machines.NewHome(wanted, from, to, act, mc, func(n int64) {
-		v.updateProgress(act.Group, func(c *copied) { c.done += n })
-	})
+	to := v.home(act.To, act.Folder)
+	home, mc, err := v.prepare(wanted, act)
 	if err != nil {
 		return err
 	}
@@ -199,6 +198,17 @@ func (v *storageMoves) copyAndSwitch(ctx, wanted context.Context, act cluster.Mo
 		return errors.Join(causeOr(wanted, err), v.endMirror(ctx, mc, act.Move, ""))
 	}
 	return v.switchOver(ctx, act, mc, to)
+}
+
+// prepare returns the destination of a move, and the VM's process or nil.
+func (v *storageMoves) prepare(ctx context.Context, act cluster.MoveStorage) (Home, Machine, error) {
+	mc := v.a.Machine(act.Group)
+	progress := func(n int64) { v.updateProgress(act.Group, func(c *copied) { c.done += n }) }
+	if act.OneDisk {
+		return v.prepareDisk(act, mc, progress)
+	}
+	home, err := v.a.World.Machines.NewHome(ctx, v.home(act.From, act.Folder), v.home(act.To, act.Folder), act, mc, progress)
+	return home, mc, err
 }
 
 // awaitBackupEnd waits until a backup that the start of the move interrupted has been cleaned up.
@@ -309,7 +319,7 @@ func (v *storageMoves) switchOver(ctx context.Context, act cluster.MoveStorage, 
 	}
 	switch {
 	case err == nil:
-		return v.endMirror(ctx, mc, act.Move, to)
+		return errors.Join(v.adoptDisk(act.Group), v.endMirror(ctx, mc, act.Move, to))
 	case ctx.Err() != nil:
 		return err // the outcome of the commit is unknown
 	}
@@ -390,7 +400,11 @@ func (v *storageMoves) settle(ctx context.Context, name string) (*pb.StorageMove
 	if !cluster.StorageLeft(g) || g.Owner != v.a.ID.NodeID {
 		return nil, nil
 	}
+	unadopted := v.adoptDisk(name)
 	if mc := v.a.Machine(name); mc != nil {
+		if mv.Disk != "" {
+			mc = forOneDisk(mc, v.diskMove(g), mv.Id)
+		}
 		lives := ""
 		if mv.Moved {
 			lives = v.home(g.Volume, g.Folder)
@@ -400,6 +414,9 @@ func (v *storageMoves) settle(ctx context.Context, name string) (*pb.StorageMove
 		if err := v.endMirror(ctx, mc, mv.Id, lives); err != nil {
 			return nil, err
 		}
+	}
+	if unadopted != nil {
+		return nil, unadopted
 	}
 	return mv, nil
 }
@@ -412,9 +429,14 @@ func (v *storageMoves) clean(ctx context.Context, act cluster.CleanStorage) erro
 		return err
 	}
 	hold.At(ctx, "storage-cleanup", act.Group)
+	if mv.Disk != "" && mv.Moved {
+		if err := v.releaseVolumes(ctx, act.Group); err != nil {
+			return err
+		}
+	}
 	err = catalog.FilesRemainOnVolume.Err(act.Group, act.Volume)
 	if act.Reached {
-		err = v.remove(ctx, v.home(act.Volume, act.Folder), act.Move)
+		err = v.remove(ctx, cluster.RemoveLeftover{Volume: act.Volume, Folder: act.Folder, Move: act.Move, File: cluster.UnusedDiskFile(mv)})
 	}
 	if err != nil && !v.a.hasTasks() {
 		return err
@@ -425,13 +447,13 @@ func (v *storageMoves) clean(ctx context.Context, act cluster.CleanStorage) erro
 	return err
 }
 
-// remove removes the directory that a move has left behind. It waits at most removeTimeout for a hung volume.
-func (v *storageMoves) remove(ctx context.Context, folder string, move uint64) error {
+// remove removes the directory or file that a move has left behind. It waits at most removeTimeout for a hung volume.
+func (v *storageMoves) remove(ctx context.Context, left cluster.RemoveLeftover) error {
 	var err error
 	done := make(chan struct{})
 	v.a.spawn(func() {
 		defer close(done)
-		err = v.a.World.Machines.RemoveHome(folder, move)
+		err = v.removeFiles(left)
 	})
 	if err := v.a.clock().Wait(ctx, removeTimeout, done, nil); err != nil {
 		return err
@@ -440,13 +462,13 @@ func (v *storageMoves) remove(ctx context.Context, folder string, move uint64) e
 	case <-done:
 		return err
 	default:
-		return catalog.DirectoryNotRemoved.Err(folder, removeTimeout)
+		return catalog.DirectoryNotRemoved.Err(v.home(left.Volume, left.Folder), removeTimeout)
 	}
 }
 
 // removeLeftover removes the leftovers of a finished storage move, and reports the removal.
 func (v *storageMoves) removeLeftover(ctx context.Context, act cluster.RemoveLeftover) error {
-	if err := v.a.World.Machines.RemoveHome(v.home(act.Volume, act.Folder), act.Move); err != nil {
+	if err := v.removeFiles(act); err != nil {
 		return errors.Join(err, v.a.sleep(ctx, removeTimeout))
 	}
 	_, err := v.a.Propose(ctx, &pb.Command{Kind: &pb.Command_LeftoverRemoved{LeftoverRemoved: &pb.LeftoverRemoved{Move: act.Move}}})

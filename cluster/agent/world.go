@@ -87,6 +87,9 @@ func (m machines) Ending(name string) bool { return m.a.Host.Ending(name) }
 
 // Start implements Machines.
 func (m machines) Start(ctx context.Context, folder string) (Machine, error) {
+	if err := m.a.Storage.adoptDisk(filepath.Base(folder)); err != nil { // the old file may lack writes
+		return nil, err
+	}
 	settings, err := vm.Load(folder)
 	if err == nil {
 		err = m.a.ClaimIdentity(ctx, settings.Name, settings)

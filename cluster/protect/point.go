@@ -11,10 +11,10 @@ import (
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/depend"
 	"quorate/cluster/internal/notes"
 	"quorate/cluster/member"
 	"quorate/cluster/names"
@@ -307,9 +307,11 @@ func (h *Handlers) BackupRemove(
 	if err != nil {
 		return nil, withRPCCode(err)
 	}
-	m.DB.View(func(s *pb.State) { err = cluster.CheckUnused(s, p.fillSource()) })
-	if err != nil {
-		return nil, rpcerr.Refused(catalog.BackupTargetInUse.Err(p.ID, err))
+	point := depend.PointNamed(p.target.Name, p.directory, p.ID)
+	var users []depend.Object
+	m.DB.View(func(s *pb.State) { users = depend.UsersOf(depend.All(s), point) })
+	if why := depend.Refusal(point, users); !why.IsZero() {
+		return nil, rpcerr.Refused(why.Err())
 	}
 	removal, err := st.RemovePoints(ctx, p.directory, p.ID)
 	if removal.Refused != nil {

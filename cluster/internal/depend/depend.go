@@ -26,6 +26,9 @@ const (
 	Target    Kind = "target"  // a backup target
 	Peer      Kind = "peer"
 	Directory Kind = "directory" // of users
+	Image     Kind = "image"     // an ISO image or another file outside a VM's directory, by its path
+	Point     Kind = "point"     // a restore point: see PointNamed
+	Node      Kind = "node"
 )
 
 // The kinds of objects that only need others.
@@ -44,6 +47,11 @@ const (
 type Object struct {
 	Kind Kind
 	Name string
+}
+
+// PointNamed returns the restore point with an ID in a VM's directory on a backup target, or among a peer's replicas.
+func PointNamed(store, directory, id string) Object {
+	return Object{Point, store + "/" + directory + "/" + id}
 }
 
 // Need says that User does not work without Used.
@@ -87,6 +95,10 @@ func Names(s *pb.State, kind Kind) (names []string, listed bool) {
 		names = slices.Collect(maps.Keys(s.Peers))
 	case Directory:
 		names = slices.Collect(maps.Keys(s.UserDirectories))
+	case Node:
+		for _, n := range s.Nodes {
+			names = append(names, n.Name)
+		}
 	case VM:
 		for name, g := range s.Groups {
 			if g.Type == string(VM) {
@@ -117,6 +129,7 @@ func All(s *pb.State) []Need {
 	}
 	for _, v := range s.Volumes {
 		l.addDisk(Object{Volume, v.Name}, v.Disk)
+		l.addNodes(Object{Volume, v.Name}, v.Coordinator)
 	}
 	l.addDisk(Object{Kind: Witness}, s.Quorum.GetWitnessDisk())
 	l.addDisk(Object{Kind: Witness}, s.Quorum.GetFormerDisk())
@@ -159,6 +172,12 @@ func (l *list) addDisk(user Object, identity string) {
 	l.add(user, Disk, l.s.Disks[identity].GetName())
 }
 
+func (l *list) addNodes(user Object, ids ...uint64) {
+	for _, id := range ids {
+		l.add(user, Node, l.s.Nodes[id].GetName())
+	}
+}
+
 func (l *list) addGroup(g *pb.Group) {
 	user := Object{Group, g.Name}
 	if g.Type == string(VM) {
@@ -173,6 +192,13 @@ func (l *list) addGroup(g *pb.Group) {
 	source := g.Checkpoints.GetFill().GetSource()
 	l.add(user, Target, source.GetTarget())
 	l.add(user, Peer, source.GetPeer())
+	if source.GetPoint() != "" {
+		l.add(user, Point, PointNamed(cmp.Or(source.Target, source.Peer), source.Directory, source.Point).Name)
+	}
+	for _, image := range source.GetImport().GetImages() {
+		l.add(user, Image, image.Path)
+	}
+	l.addNodes(user, g.Owner, g.Migration.GetTo())
 	for _, r := range g.Resources {
 		l.add(user, Disk, resources.ValueOf(r.Type, r.Settings, resources.UseLUN))
 	}

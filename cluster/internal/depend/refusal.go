@@ -1,6 +1,8 @@
 package depend
 
 import (
+	"path"
+
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 )
@@ -8,23 +10,47 @@ import (
 // maxNamedUsers is how many users a refusal names.
 const maxNamedUsers = 8
 
-// Refusal returns why a volume, a disk or a portal cannot be removed, with a remedy for each user. It is zero without users.
+// Refusal returns why an object cannot be removed, with a remedy for each user. It is zero without users.
 func Refusal(used Object, users []Object) message.Text {
-	if len(users) == 0 {
+	var names []string
+	for _, user := range users {
+		names = append(names, user.Name)
+	}
+	switch {
+	case len(users) == 0:
 		return message.Text{}
+	case used.Kind == Network:
+		return catalog.VirtualNetworkInUse.With(used.Name, message.ListOf(names, ", "))
+	case used.Kind == Image:
+		return catalog.ImageInUse.With(used.Name, message.ListOf(names, ", "), names[0])
+	case used.Kind == Node:
+		return catalog.NodeMustBeEmptied.With(used.Name, message.ListOf(names, ", "))
 	}
 	var reasons []message.Text
 	for _, user := range users[:min(len(users), maxNamedUsers)] {
-		reasons = append(reasons, reason(user))
+		reasons = append(reasons, reason(used, user))
 	}
 	if more := len(users) - maxNamedUsers; more > 0 {
 		reasons = append(reasons, catalog.NeededByMore.With(more))
 	}
-	return catalog.StillNeeded.With(used.Name, message.Join(reasons, "; "))
+	switch {
+	case used.Kind != Target && used.Kind != Peer && used.Kind != Point:
+		return catalog.StillNeeded.With(used.Name, message.Join(reasons, "; "))
+	case len(reasons) == 1: // each is a sentence, whose code scripts know
+		return reasons[0]
+	}
+	return message.Join(reasons, "; ")
 }
 
-func reason(user Object) message.Text {
+func reason(used, user Object) message.Text {
+	if user.Kind == VM && used.Kind != Volume && used.Kind != Disk {
+		return catalog.BackupTargetInUse.With(path.Base(used.Name), catalog.SourceStillNeeded.With(user.Name))
+	}
 	switch user.Kind {
+	case Schedule:
+		return catalog.BackupTargetScheduled.With(user.Name, used.Name)
+	case Replica:
+		return catalog.PeerInUse.With(user.Name, used.Name)
 	case Volume:
 		return catalog.NeededByVolume.With(user.Name)
 	case Disk:
