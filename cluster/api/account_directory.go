@@ -175,9 +175,11 @@ func (a accountService) DirectoryRemove(
 		return nil, err
 	}
 	remove := &pb.UserDirectoryRemove{Name: names.Clean(r.Msg.Name)}
+	noteUsers := usersOfDirectory(m, remove.Name)
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_UserDirectoryRemove{UserDirectoryRemove: remove}}); err != nil {
 		return nil, err
 	}
+	noteUsers(ctx)
 	return connect.NewResponse(&apipb.DirectoryRemoveResponse{}), nil
 }
 

@@ -58,3 +58,10 @@ func (h *API) CheckpointDelete(
 		return &apipb.CheckpointDeleteResponse{Deleted: names, TrashDropped: m.DropReverted(ctx, r.Msg.Name, had)}, nil
 	})
 }
+
+// CheckpointRename implements the service.
+func (s removalService) CheckpointRename(
+	ctx context.Context, r *connect.Request[apipb.CheckpointRenameRequest],
+) (*connect.Response[apipb.CheckpointRenameResponse], error) {
+	return byMember(s.h, func(m *member.Member) (*apipb.CheckpointRenameResponse, error) { return m.RenameCheckpoint(ctx, r.Msg) })
+}

@@ -6,6 +6,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster"
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
@@ -83,11 +84,15 @@ func (h *API) CsvRemove(
 }
 
 func removeVolume(ctx context.Context, m *member.Member, r *apipb.CsvRemoveRequest) (*apipb.CsvRemoveResponse, error) {
-	contents, err := checkVolumeRemoval(ctx, m, volumeRemoval(r.Volume))
+	remove := volumeRemoval(r.Volume)
+	m.DB.View(func(s *pb.State) {
+		remove.GetVolumeRemove().UnlessNeeded = cluster.FormatOf(s) >= cluster.RemovalFormat
+	})
+	contents, err := checkVolumeRemoval(ctx, m, remove)
 	if err != nil {
 		return nil, err
 	}
-	res, err := releaseVolume(ctx, m, r.Volume)
+	res, err := proposeRemoval(ctx, m, remove)
 	if err != nil {
 		return nil, err
 	}
@@ -101,13 +106,18 @@ func volumeRemoval(name string) *pb.Command {
 }
 
 // releaseVolume removes a volume even if a peer or a VM elsewhere needs it, as the end of the whole cluster does.
-func releaseVolume(ctx context.Context, m *member.Member, name string) (_ *apipb.CsvRemoveResponse, err error) {
+func releaseVolume(ctx context.Context, m *member.Member, name string) (*apipb.CsvRemoveResponse, error) {
+	return proposeRemoval(ctx, m, volumeRemoval(name))
+}
+
+func proposeRemoval(ctx context.Context, m *member.Member, remove *pb.Command) (_ *apipb.CsvRemoveResponse, err error) {
+	name := remove.GetVolumeRemove().Name
 	disk := ""
 	dir := ""
 	m.DB.View(func(s *pb.State) {
 		disk, dir = s.Disks[s.Volumes[name].GetDisk()].GetName(), s.Volumes[name].GetDirectory()
 	})
-	if _, err := m.Propose(ctx, volumeRemoval(name)); err != nil {
+	if _, err := m.Propose(ctx, remove); err != nil {
 		return nil, err
 	}
 	err = m.UntilClosed(ctx, name, func(v *pb.Volume) error {

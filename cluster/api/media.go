@@ -58,7 +58,7 @@ func listMedia(m *member.Member) *apipb.MediaListResponse {
 
 // MediaRemove implements the service.
 func (h *API) MediaRemove(
-	_ context.Context, r *connect.Request[apipb.MediaRemoveRequest],
+	ctx context.Context, r *connect.Request[apipb.MediaRemoveRequest],
 ) (*connect.Response[apipb.MediaRemoveResponse], error) {
 	m, err := h.member()
 	if err != nil {
@@ -69,7 +69,7 @@ func (h *API) MediaRemove(
 		return nil, err
 	}
 	info := mediumInfo(place, one, nil)
-	if err := m.Unused(info.Path); err != nil {
+	if err := checkImageRemoval(ctx, m, info.Path); err != nil {
 		return nil, err
 	}
 	if err := place.Remove(one.Name); err != nil {

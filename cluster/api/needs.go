@@ -2,9 +2,12 @@ package api
 
 import (
 	"context"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -19,6 +22,7 @@ import (
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/rpcerr"
+	"quorate/resources/vm"
 )
 
 // NeedsShow implements the service.
@@ -26,29 +30,21 @@ func (s removalService) NeedsShow(
 	ctx context.Context, r *connect.Request[apipb.NeedsShowRequest],
 ) (*connect.Response[apipb.NeedsShowResponse], error) {
 	return byMember(s.h, func(m *member.Member) (*apipb.NeedsShowResponse, error) {
-		var all []depend.Need
-		kind := depend.Kind(strings.ToLower(strings.TrimSpace(r.Msg.Kind)))
-		var names []string
-		listed := false
-		m.DB.View(func(s *pb.State) {
-			all = depend.All(s)
-			names, listed = depend.Names(s, kind)
-		})
-		if !listed {
-			return nil, rpcerr.Invalid(catalog.ObjectKindUnknown.Err(r.Msg.Kind))
-		}
+		s := m.DB.Clone()
+		all, kind := depend.All(s), depend.Kind(strings.ToLower(strings.TrimSpace(r.Msg.Kind)))
 		res := &apipb.NeedsShowResponse{}
-		if kind == depend.Volume || kind == depend.VM || kind == depend.Network {
-			stored := readStoredNeeds(ctx, m)
+		var stored storedNeeds
+		if slices.Contains([]depend.Kind{depend.Volume, depend.VM, depend.Network, depend.Image}, kind) {
+			stored = readStoredNeeds(ctx, m)
 			all = slices.Concat(all, stored.contents, stored.others)
 			res.Unreadable = stored.unreadable
-			if kind == depend.VM {
-				names = append(names, stored.machines...)
-			}
 		}
-		object, err := objectNamed(kind, names, r.Msg.Name)
+		object, err := findObject(m, s, kind, r.Msg, stored.machines)
 		if err != nil {
 			return nil, err
+		}
+		if kind == depend.Image && m.VolumeOf(object.Name) != "" {
+			all = append(all, depend.Need{User: object, Used: depend.Object{Kind: depend.Volume, Name: m.VolumeOf(object.Name)}})
 		}
 		res.Object = &apipb.ObjectInfo{Kind: string(kind), Name: object.Name}
 		res.NeededBy = objectInfos(depend.UsersOf(all, object))
@@ -59,6 +55,33 @@ func (s removalService) NeedsShow(
 		res.Needs = objectInfos(used)
 		return res, nil
 	})
+}
+
+// findObject returns the object that a request names. stored are the names of the VMs and templates on the volumes.
+func findObject(m *member.Member, s *pb.State, kind depend.Kind, r *apipb.NeedsShowRequest, stored []string) (depend.Object, error) {
+	typed := strings.TrimSpace(r.Name)
+	names, listed := depend.Names(s, kind)
+	switch {
+	case kind == depend.Image:
+		place, one, err := m.MediumNamed(typed, "")
+		if err != nil && filepath.IsAbs(typed) { // a VM may use a file outside the library
+			return depend.Object{Kind: kind, Name: filepath.Clean(typed)}, nil
+		}
+		return depend.Object{Kind: kind, Name: filepath.Join(place.Folder, one.Name)}, err
+	case kind == depend.Point:
+		parts := strings.Split(typed, "/")
+		if len(parts) != 3 {
+			return depend.Object{}, rpcerr.Invalid(catalog.PointNameInvalid.Err(r.Name))
+		}
+		stores := slices.AppendSeq(slices.Collect(maps.Keys(s.BackupTargets)), maps.Keys(s.Peers))
+		store, err := objectNamed(depend.Target, stores, parts[0])
+		return depend.PointNamed(store.Name, parts[1], parts[2]), err
+	case !listed:
+		return depend.Object{}, rpcerr.Invalid(catalog.ObjectKindUnknown.Err(r.Kind))
+	case kind == depend.VM:
+		names = append(names, stored...)
+	}
+	return objectNamed(kind, names, r.Name)
 }
 
 // objectNamed returns the object that a user means, among the names of its kind.
@@ -86,57 +109,125 @@ func objectInfos(objects []depend.Object) (infos []*apipb.ObjectInfo) {
 
 // storedNeeds are the needs that only the volumes record.
 type storedNeeds struct {
-	// contents are those of VMs, templates and the trash for the volume that has their directory. others are those for networks, and
-	// for files on other volumes.
+	// contents are those of VMs, templates and the trash for the volume that has their directory. others are those for networks, for
+	// files outside the directory, and for the volumes of these.
 	contents, others []depend.Need
 	// machines are the names of the VMs and templates, and unreadable those of the volumes that this node cannot read now.
 	machines, unreadable []string
 }
 
-func readStoredNeeds(ctx context.Context, m *member.Member) (n storedNeeds) {
-	volume := func(name string) depend.Object { return depend.Object{Kind: depend.Volume, Name: name} }
-	users, homes := map[string]depend.Object{}, map[string][]string{}
-	for _, p := range m.PlacesOnVolumes() {
-		user, home := depend.Object{Kind: depend.VM, Name: p.Name}, filepath.Base(filepath.Dir(p.Folder))
+// readStoredNeeds reads all volumes at once, so that those that hang delay it by one timeout.
+func readStoredNeeds(ctx context.Context, m *member.Member) (all storedNeeds) {
+	var volumes []string
+	states := map[string]string{}
+	m.DB.View(func(s *pb.State) {
+		volumes, _ = depend.Names(s, depend.Volume)
+		for name, v := range s.Volumes {
+			states[name] = v.Status[m.ID.NodeID].GetState()
+		}
+	})
+	ctx, cancel := context.WithTimeout(ctx, storedNeedsTimeout)
+	defer cancel()
+	each := make([]storedNeeds, len(volumes))
+	var readers sync.WaitGroup
+	for i, name := range volumes {
+		each[i].unreadable = []string{name}
+		if states[name] != "direct" && states[name] != "redirected" {
+			continue
+		}
+		readers.Go(func() {
+			if n, err := agent.Awaited(ctx, func() (storedNeeds, error) { return readNeedsOn(m, name) }); err == nil {
+				each[i] = n
+			}
+		})
+	}
+	readers.Wait()
+	for _, n := range each {
+		all.contents, all.others = append(all.contents, n.contents...), append(all.others, n.others...)
+		all.machines, all.unreadable = append(all.machines, n.machines...), append(all.unreadable, n.unreadable...)
+	}
+	return all
+}
+
+// storedNeedsTimeout is how long a volume may take to be read. After that it holds nothing up.
+const storedNeedsTimeout = 5 * time.Second
+
+func readNeedsOn(m *member.Member, volume string) (n storedNeeds, err error) {
+	places, err := m.PlacesOn(volume)
+	if err != nil {
+		return n, err
+	}
+	home := depend.Object{Kind: depend.Volume, Name: volume}
+	for _, p := range places {
+		user := depend.Object{Kind: depend.VM, Name: p.Name}
 		if p.Template {
 			user.Kind = depend.Template
 		}
-		users[p.Name] = user
-		homes[p.Name] = append(homes[p.Name], home)
 		n.machines = append(n.machines, p.Name)
-		n.contents = append(n.contents, depend.Need{User: user, Used: volume(home)})
-		for _, card := range p.Networks {
-			n.others = append(n.others, depend.Need{User: user, Used: depend.Object{Kind: depend.Network, Name: card.Name}})
-		}
-	}
-	var byFile map[string][]string
-	byFile, n.unreadable = m.MediaUsers()
-	for path, names := range byFile {
-		on := m.VolumeOf(path)
-		for _, name := range names {
-			if user, found := users[name]; found && on != "" && !slices.Contains(homes[name], on) {
-				n.others = append(n.others, depend.Need{User: user, Used: volume(on)})
+		n.contents = append(n.contents, depend.Need{User: user, Used: home})
+		for _, used := range referencesOf(p, m.VolumeOf) {
+			if used != home {
+				n.others = append(n.others, depend.Need{User: user, Used: used})
 			}
 		}
 	}
-	var volumes []string
-	m.DB.View(func(s *pb.State) { volumes, _ = depend.Names(s, depend.Volume) })
-	ctx, cancel := context.WithTimeout(ctx, agent.SettingsRead)
-	defer cancel()
-	for _, name := range volumes {
-		if slices.Contains(n.unreadable, name) {
-			continue
+	entries, _ := m.Bin(volume).List() // nothing can be restored from a trash that is unreadable
+	for _, e := range entries {
+		n.contents = append(n.contents, depend.Need{User: depend.Object{Kind: depend.Trash, Name: e.Machine}, Used: home})
+	}
+	return n, nil
+}
+
+// referencesOf returns what a VM's settings and the headers of its disks name. volumeOf returns the volume of a path, or "".
+func referencesOf(p vm.Place, volumeOf func(string) string) (used []depend.Object) {
+	for _, network := range agent.NetworksOf(p.Settings) {
+		used = append(used, depend.Object{Kind: depend.Network, Name: network})
+	}
+	for _, path := range append(p.Files(), p.Bases()...) {
+		if !agent.IsBelow(p.Folder, path) && !vm.IsAnnexed(p.Folder, path) {
+			used = append(used, depend.Object{Kind: depend.Image, Name: path})
 		}
-		entries, err := agent.Awaited(ctx, m.Bin(name).List)
-		if err != nil {
-			n.unreadable = append(n.unreadable, name)
-		}
-		for _, e := range entries {
-			n.contents = append(n.contents, depend.Need{User: depend.Object{Kind: depend.Trash, Name: e.Machine}, Used: volume(name)})
+		if volume := volumeOf(path); volume != "" {
+			used = append(used, depend.Object{Kind: depend.Volume, Name: volume})
 		}
 	}
-	return n
+	return used
 }
+
+// checkImageRemoval refuses an image that a VM needs, or that one on an unreadable volume may need.
+func checkImageRemoval(ctx context.Context, m *member.Member, path string) error {
+	importing := ""
+	m.DB.View(func(s *pb.State) { importing = cluster.ImportingFrom(s, path) })
+	if importing != "" {
+		return rpcerr.Refused(catalog.ImageBeingCopied.Err(importing, path))
+	}
+	image, stored := depend.Object{Kind: depend.Image, Name: path}, readStoredNeeds(ctx, m)
+	if err := refuseNeeded(image, depend.UsersOf(stored.others, image)); err != nil || len(stored.unreadable) == 0 {
+		return err
+	}
+	return rpcerr.Refused(catalog.ImageMaybeInUse.Err(message.ListOf(stored.unreadable, ", "), path))
+}
+
+// usersOfDirectory returns a function that records the users who were removed with a directory. They exist only through it, so they do
+// not hold its removal up.
+func usersOfDirectory(m *member.Member, name string) (note func(context.Context)) {
+	var users []string
+	m.DB.View(func(s *pb.State) {
+		name = cluster.UserDirectoryNamed(s, name).GetName()
+		for _, user := range depend.UsersOf(depend.All(s), depend.Object{Kind: depend.Directory, Name: name}) {
+			users = append(users, user.Name)
+		}
+	})
+	return func(ctx context.Context) {
+		if len(users) > 0 {
+			first := users[:min(len(users), maxNamedInEvent)]
+			m.NoteAs(ctx, name, catalog.DirectoryRemovedWithUsers.With(len(users), name, message.ListOf(first, ", ")))
+		}
+	}
+}
+
+// maxNamedInEvent is how many of the objects that have left with another an event names.
+const maxNamedInEvent = 20
 
 // checkVolumeRemoval refuses a volume that something elsewhere needs, and returns what leaves the cluster with it. A volume that
 // cannot be read holds nothing up.
@@ -159,7 +250,6 @@ func checkVolumeRemoval(ctx context.Context, m *member.Member, remove *pb.Comman
 
 // noteContentsGone records the VMs and templates that have left the cluster with a volume.
 func noteContentsGone(ctx context.Context, m *member.Member, volume string, contents []depend.Object) {
-	const maxNamed = 20
 	var names []string
 	for _, o := range contents {
 		if o.Kind != depend.Trash {
@@ -167,7 +257,7 @@ func noteContentsGone(ctx context.Context, m *member.Member, volume string, cont
 		}
 	}
 	if len(names) > 0 {
-		first := names[:min(len(names), maxNamed)]
+		first := names[:min(len(names), maxNamedInEvent)]
 		m.NoteAs(ctx, volume, catalog.VolumeRemovedWithVMs.With(len(names), volume, message.ListOf(first, ", ")))
 	}
 }

@@ -4,14 +4,17 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/depend"
 	"quorate/cluster/member"
+	"quorate/cluster/replica"
 	"quorate/disk/iscsi"
 	"quorate/disk/san"
 	"quorate/internal/catalog"
@@ -47,16 +50,16 @@ func (s removalService) SanLogout(
 		return nil, rpcerr.Invalid(err)
 	}
 	res := &apipb.SanLogoutResponse{Portal: portal}
-	wasOfCluster := false
-	if m := s.h.current(); m != nil {
-		if wasOfCluster, err = removePortal(ctx, m, portal); err != nil {
+	wasKnown := false
+	if m := s.h.current(); m != nil && !askedByNode(ctx) {
+		if wasKnown, err = removePortal(ctx, m, portal); err != nil {
 			return nil, err
 		}
-		res.OtherNodes = otherNodeNames(m)
+		wasKnown = logOthersOut(ctx, m, res) || wasKnown
 	}
 	res.Targets, err = s.h.SAN.LogoutOfPortal(portal)
 	switch notFound := errors.Is(err, san.ErrNotFound); {
-	case notFound && !wasOfCluster:
+	case notFound && !wasKnown:
 		return nil, rpcerr.NotFound(catalog.NotLoggedIn.Err(s.h.Opt.Name, portal))
 	case err != nil && !notFound:
 		return nil, err
@@ -89,15 +92,32 @@ func refuseNeeded(object depend.Object, users []depend.Object) error {
 	return nil
 }
 
-func otherNodeNames(m *member.Member) (names []string) {
-	m.DB.View(func(s *pb.State) {
-		for _, n := range cluster.SortedNodes(s) {
-			if n.Id != m.ID.NodeID {
-				names = append(names, n.Name)
+// logOthersOut asks the other nodes to log out of the portal, and adds those that fail to the response.
+func logOthersOut(ctx context.Context, m *member.Member, res *apipb.SanLogoutResponse) (anyWasLoggedIn bool) {
+	ctx, cancel := context.WithTimeout(ctx, replica.ProposeTimeout)
+	defer cancel()
+	others := slices.DeleteFunc(cluster.SortedNodes(m.DB.Clone()), func(n *pb.Node) bool { return n.Id == m.ID.NodeID })
+	results := make([]error, len(others))
+	var calls sync.WaitGroup
+	for i, n := range others {
+		calls.Go(func() {
+			client, url, err := m.HTTPTo(n.Id)
+			if err == nil {
+				defer client.CloseIdleConnections()
+				request := connect.NewRequest(&apipb.SanLogoutRequest{Portal: res.Portal})
+				_, err = apipbconnect.NewRemovalServiceClient(client, url).SanLogout(ctx, request)
 			}
+			results[i] = err
+		})
+	}
+	calls.Wait()
+	for i, err := range results {
+		anyWasLoggedIn = anyWasLoggedIn || err == nil
+		if err != nil && connect.CodeOf(err) != connect.CodeNotFound {
+			res.OtherNodes = append(res.OtherNodes, others[i].Name)
 		}
-	})
-	return names
+	}
+	return anyWasLoggedIn
 }
 
 // portalInUse reports whether a volume, a group or the witness is on a disk behind a portal.

@@ -1,12 +1,15 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/relocate"
+	"quorate/internal/catalog"
+	"quorate/internal/rpcerr"
 )
 
 // VmMoveStorage implements the service. It starts or cancels a storage move, and streams its progress.
@@ -18,13 +21,22 @@ func (h *API) VmMoveStorage(
 		return err
 	}
 	if r.Msg.Cancel {
-		return m.CancelStorageMove(ctx, r.Msg.Name, out.Send)
+		return relocate.Cancel(ctx, m, r.Msg.Name, out.Send)
 	}
-	res, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_StorageMoveStart{StorageMoveStart: &pb.StorageMoveStart{
-		Group: r.Msg.Name, To: r.Msg.To, Bandwidth: r.Msg.Bandwidth,
-	}}})
+	return relocate.VM{Name: r.Msg.Name, To: r.Msg.To, Bandwidth: r.Msg.Bandwidth}.Move(ctx, m, out.Send)
+}
+
+// VmDiskMove implements the service.
+func (s removalService) VmDiskMove(
+	ctx context.Context, r *connect.Request[apipb.VmDiskMoveRequest], out *connect.ServerStream[apipb.StorageUpdate],
+) error {
+	m, err := s.h.member()
 	if err != nil {
 		return err
 	}
-	return m.FollowStorageMove(ctx, r.Msg.Name, res.Number, out.Send)
+	if r.Msg.To == "" {
+		return rpcerr.Invalid(catalog.TargetVolumeMissing.Err())
+	}
+	disk := cmp.Or(r.Msg.Disk, " ") // an empty name would mean the directory; this one is refused with the list of disks
+	return relocate.VM{Name: r.Msg.Name, Disk: disk, To: r.Msg.To, Bandwidth: r.Msg.Bandwidth}.Move(ctx, m, out.Send)
 }

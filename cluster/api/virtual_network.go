@@ -2,16 +2,14 @@ package api
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
-	"quorate/cluster/agent"
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/depend"
 )
 
 // VirtualNetworkSet implements the service.
@@ -39,7 +37,7 @@ func (h *API) VirtualNetworkSet(
 }
 
 // VirtualNetworkRemove implements the service. The database knows only the networks that VMs have run with,
-// so the VMs' settings files are checked too.
+// so the settings of all VMs and templates are checked too.
 func (h *API) VirtualNetworkRemove(
 	ctx context.Context, r *connect.Request[apipb.VirtualNetworkRemoveRequest],
 ) (*connect.Response[apipb.VirtualNetworkRemoveResponse], error) {
@@ -56,15 +54,9 @@ func (h *API) VirtualNetworkRemove(
 			name = v.Name
 		}
 	})
-	var users []string
-	machines := m.Machines()
-	for _, machine := range slices.Sorted(maps.Keys(machines)) {
-		if slices.Contains(agent.NetworksOf(machines[machine].Settings), name) {
-			users = append(users, machine)
-		}
-	}
-	if len(users) > 0 {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, cluster.CodedUsedBy(name, users).Err())
+	network := depend.Object{Kind: depend.Network, Name: name}
+	if err := refuseNeeded(network, depend.UsersOf(readStoredNeeds(ctx, m).others, network)); err != nil {
+		return nil, err
 	}
 	if _, err := m.Propose(ctx, &pb.Command{
 		Kind: &pb.Command_VirtualNetworkRemove{VirtualNetworkRemove: &pb.VirtualNetworkRemove{Name: name}},

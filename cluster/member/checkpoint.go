@@ -13,6 +13,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/names"
 	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/resources"
@@ -76,6 +77,21 @@ func checkpointNamed(g *pb.Group, name string) (*pb.Checkpoint, error) {
 		return nil, rpcerr.NotFound(catalog.NoCheckpointsYet.Err(g.Name))
 	}
 	return nil, rpcerr.NotFound(catalog.NoSuchCheckpoint.Err(g.Name, name))
+}
+
+// RenameCheckpoint gives a checkpoint another name.
+func (m *Member) RenameCheckpoint(ctx context.Context, r *apipb.CheckpointRenameRequest) (*apipb.CheckpointRenameResponse, error) {
+	g, err := m.withCheckpoints(ctx, r.Name)
+	if err != nil {
+		return nil, err
+	}
+	c, err := checkpointNamed(g, names.Clean(r.Checkpoint))
+	if err != nil {
+		return nil, err
+	}
+	rename := &pb.CheckpointRename{Group: g.Name, Id: c.Id, Name: names.Clean(r.NewName)}
+	_, err = m.Propose(ctx, &pb.Command{Kind: &pb.Command_CheckpointRename{CheckpointRename: rename}})
+	return &apipb.CheckpointRenameResponse{Checkpoint: c.Name, NewName: rename.Name}, err
 }
 
 // ListCheckpoints returns the checkpoints of a VM. Sizes are missing if its directory is unreachable, and

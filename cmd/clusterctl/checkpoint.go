@@ -30,7 +30,8 @@ A checkpoint is not a backup: it is stored on the VM's volume and depends on the
 		`  clusterctl checkpoint create vWS08-SQL01 --name before-update
   clusterctl checkpoint revert vWS08-SQL01 before-update
   clusterctl checkpoint delete vWS08-SQL01 before-update`,
-		&cmdCheckpointList{n.app}, &cmdCheckpointCreate{app: n.app}, &cmdCheckpointRevert{app: n.app}, &cmdCheckpointDelete{app: n.app})
+		&cmdCheckpointList{n.app}, &cmdCheckpointCreate{app: n.app}, &cmdCheckpointRevert{app: n.app}, &cmdCheckpointRename{n.app},
+		&cmdCheckpointDelete{app: n.app})
 }
 
 // checkpointNames completes a VM name as the first argument, then the names of that VM's checkpoints.

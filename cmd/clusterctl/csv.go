@@ -21,7 +21,7 @@ func (n nounCsv) command() *cobra.Command {
 		`A cluster shared volume stores VMs. All nodes mount it at the same time, at /ClusterStorage/NAME.`,
 		"  clusterctl csv enable\n  clusterctl csv add", &cmdCsvEnable{app: n.app}, &cmdCsvAdd{app: n.app}, &cmdCsvList{n.app},
 		&cmdCsvShow{app: n.app}, &cmdCsvMove{app: n.app}, &cmdCsvCheck{app: n.app}, &cmdCsvGrow{app: n.app},
-		&cmdCsvMaintenance{app: n.app}, &cmdCsvRemove{n.app}, &cmdCsvSet{app: n.app}, &cmdCsvUnmap{app: n.app})
+		&cmdCsvMaintenance{app: n.app}, &cmdCsvDrain{app: n.app}, &cmdCsvRemove{n.app}, &cmdCsvSet{app: n.app}, &cmdCsvUnmap{app: n.app})
 }
 
 type cmdCsvEnable struct {

@@ -43,7 +43,7 @@ type cmdSanLogout struct{ app *app }
 func (c *cmdSanLogout) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "logout PORTAL", Short: "Forget the logins to a portal", Args: cobra.ExactArgs(1),
-		Long: `Forgets this node's logins to an iSCSI portal, with their secrets. The portal need not be
+		Long: `Forgets the logins of all nodes to an iSCSI portal, with their secrets. The portal need not be
 reachable. Nodes that are added later do not log in to it. If a disk of the cluster is reached
 through it, the command names the disk and changes nothing.`,
 		Example:           "  clusterctl san logout 192.168.0.1:3260",
@@ -60,15 +60,18 @@ func (c *cmdSanLogout) run(ctx context.Context, cl *client.Client, args []string
 	if c.app.asJSON() {
 		return c.app.printJSON(message(res.Msg))
 	}
-	c.app.printf("This node no longer logs in to %s.\n", clean(res.Msg.Portal))
+	c.app.printf("The logins to %s are forgotten.\n", clean(res.Msg.Portal))
 	if len(res.Msg.OtherNodes) > 0 {
-		c.app.printf("Run on %s too: clusterctl san logout %s\n", clean(list(res.Msg.OtherNodes)), clean(shell.Quote(res.Msg.Portal)))
+		nodes, portal := clean(list(res.Msg.OtherNodes)), clean(shell.Quote(res.Msg.Portal))
+		c.app.printf("%s did not respond. Run there later: clusterctl san logout %s\n", nodes, portal)
 	}
 	return nil
 }
 
 // neededKinds are the kinds of objects that explain needs takes.
-var neededKinds = []string{"vm", "volume", "disk", "portal", "network", "target", "peer", "directory"}
+var neededKinds = []string{
+	"vm", "volume", "disk", "portal", "image", "network", "target", "point", "peer", "directory", "node",
+}
 
 type cmdExplainNeeds struct{ app *app }
 
@@ -76,7 +79,7 @@ func (c *cmdExplainNeeds) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "needs KIND NAME", Short: "Show what needs an object, and what it needs", Args: cobra.ExactArgs(2),
 		Long: "Shows what would stop working without an object, and what it needs itself. The kinds are:\n" +
-			strings.Join(neededKinds, ", ") + ".",
+			strings.Join(neededKinds, ", ") + ".\nA restore point is named TARGET/VM/ID.",
 		Example:           "  clusterctl explain needs volume Volume1\n  clusterctl explain needs portal 192.168.0.1:3260",
 		ValidArgsFunction: firstArgOnly(cobra.FixedCompletions(neededKinds, cobra.ShellCompDirectiveNoFileComp)),
 		RunE:              c.app.once(c.run),

@@ -133,33 +133,54 @@ peers, their keys and addresses are updated, and replication continues.`,
 type cmdPeerSet struct {
 	app       *app
 	req       apipb.PeerSetRequest
+	move      apipb.PeerMoveRequest
 	bandwidth size
 }
 
 func (c *cmdPeerSet) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set NAME", Short: "Change the addresses of a peer, or limit the bandwidth to it", Args: cobra.ExactArgs(1),
-		Long: "Changes the addresses of a peer, or the bandwidth that each node may use to send to it.",
+		Use: "set NAME", Short: "Change the addresses, the bandwidth or the volume of a peer", Args: cobra.ExactArgs(1),
+		Long: `Changes the addresses of a peer, or the bandwidth that each node may use to send to it.
+
+With --volume, the peer's replicas move to that volume with their restore points, while replication
+continues. That is a task: interrupting this command does not stop it.`,
 		Example: "  clusterctl replica peer set site-b --bandwidth 50Mbit/s\n  clusterctl replica peer set site-b --address " +
 			"198.51.100.11,198.51.100.12",
 		ValidArgsFunction: firstArgOnly(c.app.replicaNames(true)),
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("bandwidth") {
 				c.req.Bandwidth = new(uint64(c.bandwidth))
-			} else if len(c.req.Addresses) == 0 {
-				return usage("no setting was given: use --address or --bandwidth")
+			} else if len(c.req.Addresses) == 0 && c.move.To == "" {
+				return usage("no setting was given: use --address, --bandwidth or --volume")
+			}
+			if c.move.To != "" && (c.req.Bandwidth != nil || len(c.req.Addresses) > 0) {
+				return usage("use --volume in a command of its own")
+			} else if c.move.WithoutPoints && c.move.To == "" {
+				return usage("--without-restore-points needs --volume")
 			}
 			return nil
 		},
-		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
-			c.req.Name = args[0]
-			return c.app.printPeer(cl.Cluster.PeerSet(ctx, connect.NewRequest(&c.req)))
-		}),
+		RunE: c.run,
 	}
+	cmd.Flags().StringVar(&c.move.To, "volume", "", "the `volume` for the peer's replicas")
+	cmd.Flags().BoolVar(&c.move.WithoutPoints, "without-restore-points", false, "copy nothing, as after the loss of the previous volume")
+	complete(cmd, "volume", c.app.names(volumeNames))
 	cmd.Flags().StringSliceVar(&c.req.Addresses, "address", nil, "`addresses` of its nodes, separated by commas")
 	cmd.Flags().Var(rate{&c.bandwidth}, "bandwidth", "limit for each node in `bytes` per second, as in 10MiB; 0: none")
 	complete(cmd, "address", cobra.NoFileCompletions)
 	return cmd
+}
+
+func (c *cmdPeerSet) run(cmd *cobra.Command, args []string) error {
+	c.req.Name, c.move.Name = args[0], args[0]
+	if c.move.To != "" {
+		return c.app.long(func(ctx context.Context, cl *client.Client, _ []string) error {
+			return c.app.movePeer(ctx, cl, &c.move)
+		})(cmd, args)
+	}
+	return c.app.once(func(ctx context.Context, cl *client.Client, _ []string) error {
+		return c.app.printPeer(cl.Cluster.PeerSet(ctx, connect.NewRequest(&c.req)))
+	})(cmd, args)
 }
 
 type cmdPeerConfirm struct{ app *app }

@@ -29,7 +29,8 @@ reports this.`,
 		`  clusterctl vm disk list web1
   clusterctl vm disk add web1 --size 20GiB
   clusterctl vm disk grow web1 disk1.raw --size 40GiB`,
-		&cmdVMDiskList{n.app}, &cmdVMDiskAdd{app: n.app}, &cmdVMDiskGrow{app: n.app}, &cmdVMDiskSet{app: n.app}, &cmdVMDiskRemove{app: n.app})
+		&cmdVMDiskList{n.app}, &cmdVMDiskAdd{app: n.app}, &cmdVMDiskGrow{app: n.app}, &cmdVMDiskSet{app: n.app}, &cmdVMDiskMove{app: n.app},
+		&cmdVMDiskRemove{app: n.app})
 }
 
 type cmdVMDiskList struct{ app *app }

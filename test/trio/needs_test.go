@@ -14,9 +14,12 @@ import (
 )
 
 // addVolume adds a second volume, and waits until all nodes have it.
-func (b *backupBench) addVolume(name string) {
+func (b *backupBench) addVolume(name string, prepare ...func(dir string)) {
 	dir := filepath.Join(b.dir, name)
 	b.must(nil, os.Mkdir(dir, 0o755))
+	for _, step := range prepare {
+		step(dir)
+	}
 	b.must(b.api.CsvAdd(b.t.Context(), connect.NewRequest(&apipb.CsvAddRequest{Path: dir, Name: name})))
 	for _, n := range b.Nodes {
 		b.Until(n.Name+" says that all nodes have "+name, func() bool {
@@ -65,8 +68,11 @@ func TestRemovalOfAVolumeNamesWhatNeedsIt(t *testing.T) {
 	if got, want := objectsText(needs("Volume", "old").NeededBy), "template gold, trash deleted, vm archive, vm web"; got != want {
 		t.Errorf("the volume is needed by %q, want %q", got, want)
 	}
-	if got, want := objectsText(needs("vm", "web").Needs), "volume Old, volume Volume1"; got != want {
+	if got, want := objectsText(needs("vm", "web").Needs), "image "+iso+", node s1, volume Old, volume Volume1"; got != want {
 		t.Errorf("web needs %q, want %q", got, want)
+	}
+	if image := needs("image", iso); objectsText(image.NeededBy) != "vm web" || objectsText(image.Needs) != "volume Old" {
+		t.Errorf("the needs of the image are %v, want web and the volume", image)
 	}
 	remove := connect.NewRequest(&apipb.CsvRemoveRequest{Volume: "Old"})
 	if _, err := b.api.CsvRemove(t.Context(), remove); err == nil || !strings.Contains(err.Error(), "web has a disk or an ISO image") {
