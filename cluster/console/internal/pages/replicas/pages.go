@@ -80,7 +80,7 @@ func peersPanel(a ui.Request) ui.Panel {
 	}
 	for _, peer := range a.Status.Peers {
 		row := ui.PanelRow{ID: peer.Name, Cells: []ui.PanelCell{
-			{Text: peer.Name, Detail: a.SomeOf(peer.Addresses)},
+			{Text: peer.Name, Detail: a.SomeOf(peer.Addresses), Link: ui.NeedsPath("peer", peer.Name)},
 			ui.TextCell(a.T("reachable")),
 			ui.TextCell(a.T("%d sent, %d received", peer.Sent, peer.Received)), ui.TextCell(a.LimitText(peer.Bandwidth)), ui.TextCell(peer.Volume),
 		}}
@@ -89,6 +89,9 @@ func peersPanel(a ui.Request) ui.Panel {
 		}
 		if peer.Unconfirmed {
 			row.Buttons = []ui.Opener{a.Opener("peer-confirm", a.T("Let the VMs start"), "peer", peer.Name)}
+		}
+		if len(a.Status.Volumes) > 1 {
+			row.Buttons = append(row.Buttons, a.Opener("peer-volume", a.T("Move to another volume"), "peer", peer.Name))
 		}
 		row.Buttons = append(row.Buttons,
 			a.Opener("peer", a.T("Change"), "peer", peer.Name), a.Opener("peer-remove", a.T("Remove"), "peer", peer.Name))

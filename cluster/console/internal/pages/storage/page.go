@@ -82,7 +82,7 @@ func disksPanel(a ui.Request) ui.Panel {
 			buttons = append(buttons, a.Opener("disk-remove", a.T("Remove"), "disk", d.Name))
 		}
 		p.Rows = append(p.Rows, ui.PanelRow{ID: d.Id, Buttons: buttons, Cells: []ui.PanelCell{
-			{Text: d.Name, Detail: d.Id},
+			{Text: d.Name, Detail: d.Id, Link: ui.NeedsPath("disk", d.Name)},
 			{Text: a.Word(d.Role), Detail: usedBy},
 			ui.SizeCell(d.Size), a.StateCell(d.State, message.Text{}),
 			a.NameCell(owner),

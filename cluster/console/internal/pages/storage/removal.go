@@ -7,18 +7,14 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
 )
 
-func removalClient(a ui.Request) apipbconnect.RemovalServiceClient {
-	return apipbconnect.NewRemovalServiceClient(a.Server.TransportOf(a.User), "http://clusterd")
-}
-
 // userFacts lists what needs an object, one fact for each kind.
 func userFacts(a ui.Request, kind, name string) (facts []ui.Fact) {
-	res, err := ui.Message(removalClient(a).NeedsShow(a.Ctx, connect.NewRequest(&apipb.NeedsShowRequest{Kind: kind, Name: name})))
+	request := connect.NewRequest(&apipb.NeedsShowRequest{Kind: kind, Name: name})
+	res, err := ui.Message(a.Server.RemovalClient(a.User).NeedsShow(a.Ctx, request))
 	if err != nil {
 		return []ui.Fact{{Name: a.T("Needed by"), Text: a.T("This cannot be read: %s", err)}}
 	}
@@ -48,7 +44,7 @@ var removeDisk = ui.Wizard{
 	Title: "Remove a disk", Intro: "Its LUN is not changed, and you can add it again.",
 	Back: ui.BackTo("/storage"), Fields: ui.Carrying("disk"),
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
-		r, removals := &apipb.DiskRemoveRequest{Disk: in.Get("disk")}, removalClient(a)
+		r, removals := &apipb.DiskRemoveRequest{Disk: in.Get("disk")}, a.Server.RemovalClient(a.User)
 		return ui.Plan{
 			Title: a.T("Remove %s?", r.Disk), Command: ui.Clusterctl("disk remove", r.Disk),
 			Run: func(ctx context.Context, _ ui.Service, _ func(i18n.Phrase)) (ui.Outcome, error) {
@@ -61,17 +57,21 @@ var removeDisk = ui.Wizard{
 
 var logOutOfSAN = ui.Wizard{
 	Title: "Log out of a portal", Back: ui.BackTo("/san"),
-	Intro: "This node forgets its logins to an iSCSI portal. For the other nodes, open the console at their own addresses.",
+	Intro: "All nodes forget their logins to an iSCSI portal.",
 	Fields: func(ui.Request, ui.Input) ([]ui.Field, error) {
 		return []ui.Field{{Name: "portal", Label: "Portal", Hint: "As in 192.168.0.1:3260.", Kind: "text", Must: true}}, nil
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
-		r, removals := &apipb.SanLogoutRequest{Portal: in.Get("portal")}, removalClient(a)
+		r, removals := &apipb.SanLogoutRequest{Portal: in.Get("portal")}, a.Server.RemovalClient(a.User)
 		return ui.Plan{
-			Title: a.T("Log %s out of %s?", a.Node, r.Portal), Command: ui.Clusterctl("san logout", r.Portal),
+			Title: a.T("Log out of %s?", r.Portal), Command: ui.Clusterctl("san logout", r.Portal),
 			Run: func(ctx context.Context, _ ui.Service, _ func(i18n.Phrase)) (ui.Outcome, error) {
-				_, err := removals.SanLogout(ctx, connect.NewRequest(r))
-				return ui.Outcome{Text: i18n.Say("%s has logged out of %s.", a.Node, r.Portal)}, err
+				res, err := ui.Message(removals.SanLogout(ctx, connect.NewRequest(r)))
+				end := ui.Outcome{Text: i18n.Say("The logins to %s are forgotten.", r.Portal)}
+				if silent := res.GetOtherNodes(); len(silent) > 0 {
+					end.Partial, end.Facts = true, []ui.Fact{{Name: a.T("Did not respond"), Text: strings.Join(silent, ", ")}}
+				}
+				return end, err
 			},
 		}, nil
 	},

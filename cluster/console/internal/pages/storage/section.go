@@ -21,6 +21,7 @@ var Section = ui.Section{
 	Views: map[string]ui.View{
 		"/storage": {File: "storage.html", Build: storage},
 		"/volume":  {Build: volumePage},
+		"/needs":   {Build: needsPage},
 		"/san":     {Build: sanPage},
 	},
 	Wizards: map[string]ui.Wizard{
@@ -31,6 +32,8 @@ var Section = ui.Section{
 		"volume-close":     closeVolume,
 		"volume-open":      openVolume,
 		"volume-remove":    removeVolume,
+		"volume-drain":     drainVolume,
+		"peer-volume":      movePeer,
 		"volume-warn":      setVolumeWarnings,
 		"volume-unmap":     setVolumeUnmap,
 		"san-login":        logInToSAN,

@@ -37,6 +37,7 @@ func volumePage(a ui.Request) error {
 	a.Explain(v.Name, "volume", "path", "space")
 	facts := ui.Panel{
 		ID: "volume", Title: a.T("Volume"), Buttons: []ui.Opener{open("volume-warn", a.T("Set the warnings"))},
+		Links: []ui.Link{{Path: ui.NeedsPath("volume", v.Name), Text: a.T("Dependencies")}},
 		Facts: []ui.PanelFact{
 			{Name: a.T("Space"), Value: ui.UsageCell(v.Used, v.Size)},
 			{Name: a.T("Directory"), Value: ui.TextCell(v.Path)},
@@ -60,7 +61,7 @@ func volumePage(a ui.Request) error {
 	} else {
 		a.OfferButtons(open("volume-close", a.T("Close for maintenance")))
 	}
-	a.OfferButtons(open("volume-remove", a.T("Remove")))
+	a.OfferButtons(open("volume-drain", a.T("Drain")), open("volume-remove", a.T("Remove")))
 	access := ui.Panel{ID: "access", Title: a.T("Access of the nodes"), Columns: a.Headings("Node", "State", "Pauses", "Longest pause")}
 	for _, on := range v.On {
 		row := ui.PanelRow{
