@@ -95,8 +95,12 @@ func (l *Lab) startTarget(ctx context.Context) error {
 	if l.o.SAN == SANLIO {
 		return l.startLIO(ctx)
 	}
-	b, t := l.box(sanBox), l.tgt()
-	if err := b.StartDaemon(ctx, sanDaemon, t.Daemon(), t.Env()); err != nil {
+	return runTarget(ctx, l.box(sanBox), sanDaemon, l.tgt())
+}
+
+// runTarget starts tgtd as a daemon of a box, and gives it its LUNs.
+func runTarget(ctx context.Context, b box.Box, daemon string, t tgt.Options) error {
+	if err := b.StartDaemon(ctx, daemon, t.Daemon(), t.Env()); err != nil {
 		return fmt.Errorf("start tgtd: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, targetLimit)

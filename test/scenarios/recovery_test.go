@@ -46,8 +46,18 @@ func nodesLost(s *stage.Stage) {
 	file := filepath.Join(dir, "cluster.json")
 	s.Must("s2", "cluster", "backup", file)
 	before := settingsOf(s, file)
+	eraseAndRestore(s, file)
+	s.Must("s1", "cluster", "backup", file)
+	if after := settingsOf(s, file); after != before {
+		s.Fatalf("the restored settings differ; before:\n%s\nafter:\n%s", before, after)
+	}
+	s.Verify()
+}
+
+// eraseAndRestore erases all nodes, and restores the cluster from a backup of its settings.
+func eraseAndRestore(s *stage.Stage, file string) {
 	s.Acknowledged()
-	for _, n := range []string{"s1", "s2"} {
+	for _, n := range s.Lab.Nodes() {
 		s.Tell("%s: its disks are erased", n)
 		if out, code := s.Sh(n,
 			"pkill -9 -x clusterd; find /var/lib/quorate -xdev -type f -delete; find /var/lib/quorate -xdev -type f"); out != "" || code != 0 {
@@ -55,17 +65,14 @@ func nodesLost(s *stage.Stage) {
 		}
 		s.Kill(n)
 	}
-	for _, n := range []string{"s1", "s2"} {
+	restore := []string{"cluster", "restore", file, "--force"}
+	for _, n := range s.Lab.Nodes() {
 		s.Start(n)
 		s.Answers(n)
+		restore = append(restore, "--node", n)
 	}
-	s.Must("s1", "cluster", "restore", file, "--node", "s1", "--node", "s2", "--force")
+	s.Must("s1", restore...)
 	s.Healthy()
-	s.Must("s1", "cluster", "backup", file)
-	if after := settingsOf(s, file); after != before {
-		s.Fatalf("the restored settings differ; before:\n%s\nafter:\n%s", before, after)
-	}
-	s.Verify()
 }
 
 func clusterDestroyed(s *stage.Stage) {

@@ -56,7 +56,7 @@ func scenarios() []scenario {
 		witnessScenarios(), membershipScenarios(), storageMoves(), maintenanceScenarios(), balanceScenarios(), groupScenarios(),
 		sizingScenarios(),
 		databaseScenarios(), guestScenarios(), hardwareScenarios(), checkpointScenarios(), replicaScenarios(), backupScenarios(),
-		recoveryScenarios(), windowsScenarios(), earlyStartScenarios(), earlyStartCuts(), partialRestoreScenarios())
+		recoveryScenarios(), windowsScenarios(), earlyStartScenarios(), earlyStartCuts(), partialRestoreScenarios(), sanReplacements())
 }
 
 // TestScenarios runs the scenarios. Those that leave the cluster unchanged share one cluster.
