@@ -68,7 +68,8 @@ var otherWords = map[string]map[string]string{
 	"vm": {
 		"live-migrate":      "migrate live-migrate vmotion",
 		"quick-migrate":     "quick-migrate",
-		"vm move-storage":   "move-disk relocate svmotion",
+		"vm move-storage":   "relocate svmotion",
+		"vm disk move":      "move-disk",
 		"checkpoint create": "snapshot checkpoint snap",
 		"checkpoint list":   "snapshots checkpoints listsnapshot snapshot-list",
 		"checkpoint revert": "rollback revert",
@@ -97,7 +98,7 @@ var otherWords = map[string]map[string]string{
 		"vm show --log":     "log logs",
 		"trash restore":     "undelete",
 	},
-	"vm disk":    {"vm disk grow": "resize extend expand", "vm disk add": "attach", "vm disk remove": "detach", "vm move-storage": "move"},
+	"vm disk":    {"vm disk grow": "resize extend expand", "vm disk add": "attach", "vm disk remove": "detach"},
 	"vm nic":     {"vm nic add": "attach", "vm nic remove": "detach", "vm nic set --disconnected": "connect disconnect"},
 	"checkpoint": {"checkpoint revert": "rollback restore apply", "checkpoint create": "take", "checkpoint delete": "merge consolidate"},
 	"node": {

@@ -95,11 +95,11 @@ func TestDrainMovesEverything(t *testing.T) {
 	b.createOn("archive", Volume, "", "Old")
 	b.createOn("gold", "Old", iso)
 	b.createOn("deleted", Volume, iso, "Old")
-	for _, name := range []string{"db", "web", "files"} {
+	for _, name := range []string{"db", "files"} {
 		mustCall(t, n, &apipb.VmAddRequest{Name: name})
 	}
-	mustCall(t, n, &apipb.VmMoveRequest{Name: "web", To: b.Nodes[1].Name})
-	mustCall(t, n, &apipb.VmStartRequest{Name: "web", Wait: true})
+	mustCall(t, b.Nodes[1], &apipb.VmAddRequest{Name: "web"}) // it runs on another node than the drain
+	mustCall(t, b.Nodes[1], &apipb.VmStartRequest{Name: "web", Wait: true})
 	mustCall(t, n, &apipb.CheckpointCreateRequest{Name: "files", Checkpoint: "first"})
 	mustCall(t, n, &apipb.CheckpointRenameRequest{Name: "files", Checkpoint: "FIRST", NewName: " before "})
 	mustCall(t, n, &apipb.VmTemplateRequest{Name: "gold"})
@@ -115,7 +115,6 @@ func TestDrainMovesEverything(t *testing.T) {
 	}
 	b.Until("the check finds all items", func() bool { // the rename keeps files busy for a moment
 		items, err := b.drain(&apipb.CsvDrainRequest{Volume: "old", To: "new", Check: true}, nil)
-		t.Log(items, err)
 		return err == nil && slices.Equal(items, want("waiting"))
 	})
 	items, err := b.drain(&apipb.CsvDrainRequest{Volume: "Old", To: "New"}, nil)

@@ -3,7 +3,6 @@ package trio
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,24 +11,6 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/resources/vm"
 )
-
-// addVolume adds a second volume, and waits until all nodes have it.
-func (b *backupBench) addVolume(name string, prepare ...func(dir string)) {
-	dir := filepath.Join(b.dir, name)
-	b.must(nil, os.Mkdir(dir, 0o755))
-	for _, step := range prepare {
-		step(dir)
-	}
-	b.must(b.api.CsvAdd(b.t.Context(), connect.NewRequest(&apipb.CsvAddRequest{Path: dir, Name: name})))
-	for _, n := range b.Nodes {
-		b.Until(n.Name+" says that all nodes have "+name, func() bool {
-			return slices.ContainsFunc(b.Status(n).Volumes, func(v *apipb.VolumeInfo) bool {
-				lacks := func(on *apipb.VolumeOnNode) bool { return on.State != "direct" }
-				return v.Name == name && len(v.On) == len(b.Nodes) && !slices.ContainsFunc(v.On, lacks)
-			})
-		})
-	}
-}
 
 func objectsText(objects []*apipb.ObjectInfo) string {
 	var all []string

@@ -3,6 +3,7 @@ package relocate
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 
@@ -206,23 +207,32 @@ func (d *Drain) moveAll(ctx context.Context) error {
 
 // awaitOtherMoves waits for the storage moves from and to the volume, such as one that an interrupted drain has begun.
 func (d *Drain) awaitOtherMoves(ctx context.Context) error {
-	for {
-		next, busy := d.m.DB.Next(), false
+	for d.whole {
+		next := d.m.DB.Next()
+		var others []*item
 		d.m.DB.View(func(s *pb.State) {
-			for _, g := range s.Groups {
-				mv := g.StorageMove
-				busy = busy || mv != nil && mv.Step != pb.StorageStep_STORAGE_STEP_ENDED && (mv.From == d.from || mv.To == d.from)
+			for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
+				mv := s.Groups[name].StorageMove
+				if mv != nil && mv.Step != pb.StorageStep_STORAGE_STEP_ENDED && (mv.From == d.from || mv.To == d.from) {
+					others = append(others, &item{kind: kindVM, name: name, state: moving})
+				}
 			}
 		})
-		if !busy || !d.whole {
-			return nil
+		if len(others) == 0 {
+			break
 		}
+		d.mu.Lock()
+		if !slices.ContainsFunc(d.items, func(it *item) bool { return it.state == moving }) {
+			d.items = append(d.items, others...) // the caller sees what the drain waits for, until the next survey
+		}
+		d.mu.Unlock()
 		select {
 		case <-next:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
+	return nil
 }
 
 func (d *Drain) moveItem(ctx context.Context, it *item) {

@@ -136,7 +136,8 @@ func (v *survey) addDisks() {
 			}
 			it := &item{kind: kindDisk, name: p.Name + "/" + filepath.Base(disk.Path), move: v.vmMover(VM{Name: p.Name, Disk: disk.Path})}
 			path, err := p.PathOn(v.to, disk)
-			if it.obstacle = textOf(err); err == nil {
+			it.obstacle = textOf(err)
+			if err == nil {
 				it.obstacle = v.refusal(&pb.StorageMoveStart{
 					Group: p.Name, From: v.from, To: v.to, Disk: disk.Path, MovedDisk: path, Home: v.m.VolumeOf(p.Folder),
 				})
