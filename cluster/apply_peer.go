@@ -54,7 +54,9 @@ func (d *Database) peerAdd(c *pb.Command, k *pb.PeerAdd) *pb.Result {
 	if k.Secret != nil {
 		volume = invited.GetPeer().GetVolume()
 	}
-	if was == nil && volume != "" && FormatOf(d.s) >= RemovalFormat {
+	// A restore of the cluster's settings adds its peers before their volumes, and needs no invitation.
+	isChecked := d.s.Volumes[volume] != nil || k.Secret != nil && volume != ""
+	if was == nil && isChecked && FormatOf(d.s) >= RemovalFormat {
 		if res := d.refuseDiskVolumes([]string{volume}); res != nil {
 			return res
 		}

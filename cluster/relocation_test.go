@@ -84,4 +84,5 @@ func TestPeerDoesNotGetAVolumeThatIsLeaving(t *testing.T) {
 	d := twoVolumes(t)
 	d.must(&pb.Command{Kind: &pb.Command_VolumeRemove{VolumeRemove: &pb.VolumeRemove{Name: "Volume2", UnlessNeeded: true}}})
 	d.refused(&pb.Command{Kind: &pb.Command_PeerAdd{PeerAdd: &pb.PeerAdd{Peer: &pb.Peer{Name: "far", Volume: "Volume2"}}}}, "being removed")
+	d.must(&pb.Command{Kind: &pb.Command_PeerAdd{PeerAdd: &pb.PeerAdd{Peer: &pb.Peer{Name: "restored", Volume: "NotYetAdded"}}}})
 }
