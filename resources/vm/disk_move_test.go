@@ -53,7 +53,8 @@ func TestDiskOfAWritingVMMovesAndReturns(t *testing.T) {
 	for i, volume := range []string{other, home} {
 		id := uint64(2 + i)
 		move := holdDiskMirror(t, m, volume, id)
-		found, _, err := newHost(t, dir).Find(nil) // clusterd restarts after the commit
+		wantNoErrors(t, m.Close()) // clusterd restarts after the commit
+		found, _, err := newHost(t, dir).Find(nil)
 		wantNoErrors(t, err)
 		m = found[0]
 		for range 2 {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"quorate/internal/beneath"
 	"quorate/internal/catalog"
 	"quorate/internal/treecopy"
 )
@@ -112,7 +113,7 @@ func (d DiskMove) copyAndPublish(ctx context.Context, staged string, commit func
 	if err := d.checkFreeSpace(); err != nil {
 		return err
 	}
-	dst, err := os.OpenFile(staged, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
+	dst, err := beneath.File(staged, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
 		return err
 	}
