@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"quorate/test/lab"
-	"quorate/test/lab/guest"
 	"quorate/test/stage"
 )
 
@@ -81,6 +80,7 @@ func sanReplaced(s *stage.Stage) {
 		}
 	}
 	s.StopSAN()
+	s.FollowToVolume("NewVolume")
 	s.Counts()
 	if n := len(s.Console().Boots); n != boots {
 		s.Fatalf("the VM restarted %d times while the SAN was replaced", n-boots)
@@ -93,12 +93,7 @@ func sanReplaced(s *stage.Stage) {
 	s.Healthy()
 	restoreSettings(s)
 	s.Counts()
-	s.Must("s1", "vm", "stop", stage.Machine)
-	said := s.Console()
-	if lost := guest.Lost(said, recordsOn(s, "NewVolume", stage.Machine)); len(lost) > 0 {
-		s.Fatalf("the disk lacks acknowledged writes: %v", lost)
-	}
-	s.Tell("%d acknowledged writes over %d starts of the guest, none lost", len(said.Ticks), len(said.Boots))
+	s.Verify()
 }
 
 // fillOldSAN puts one of everything on two volumes, and returns the site whose replica is among it. The VM runs on s2, and the commands

@@ -55,9 +55,7 @@ func refusedWith(s *stage.Stage, want string, args ...string) {
 }
 
 // recordsOf reads the disk of a stopped VM.
-func recordsOf(s *stage.Stage, machine string) guest.Report { return recordsOn(s, volume, machine) }
-
-func recordsOn(s *stage.Stage, volume, machine string) guest.Report {
+func recordsOf(s *stage.Stage, machine string) guest.Report {
 	f, err := os.CreateTemp("", "records-")
 	s.Check(err)
 	defer os.Remove(f.Name())

@@ -79,7 +79,7 @@ func (s *Stage) Acknowledged() {
 			said = s.Console()
 			var out, errs bytes.Buffer
 			code, err := s.Lab.Exec(context.Background(), n, []string{
-				"dd", "if=" + disk0, "iflag=direct", "bs=1M", fmt.Sprintf("skip=%d", regionAt), fmt.Sprintf("count=%d", regionLen), "status=none",
+				"dd", "if=" + s.disk0(), "iflag=direct", "bs=1M", fmt.Sprintf("skip=%d", regionAt), fmt.Sprintf("count=%d", regionLen), "status=none",
 			}, box.Stdio{Out: &out, Err: &errs})
 			if err != nil {
 				return err
@@ -98,8 +98,19 @@ func (s *Stage) Acknowledged() {
 	}
 }
 
-// disk0 is the VM's disk.
-const disk0 = "/ClusterStorage/Volume1/" + Machine + "/disk0.raw"
+// disk0 returns the path of the VM's disk.
+func (s *Stage) disk0() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return "/ClusterStorage/" + cmp.Or(s.volume, "Volume1") + "/" + Machine + "/disk0.raw"
+}
+
+// FollowToVolume makes Acknowledged and Verify read the VM's disk on another volume.
+func (s *Stage) FollowToVolume(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.volume = name
+}
 
 // Verify stops the VM and checks that its disk has all acknowledged writes.
 func (s *Stage) Verify() {
@@ -108,7 +119,7 @@ func (s *Stage) Verify() {
 	copied := filepath.Join(s.dir, "disk0.raw")
 	f, err := os.Create(copied)
 	s.Check(err)
-	code, err := s.Lab.Exec(context.Background(), "s1", []string{"cat", disk0}, box.Stdio{Out: f, Err: os.Stderr})
+	code, err := s.Lab.Exec(context.Background(), "s1", []string{"cat", s.disk0()}, box.Stdio{Out: f, Err: os.Stderr})
 	if err := errors.Join(err, f.Close()); err != nil || code != 0 {
 		s.t.Fatalf("reading the VM's disk = %v with exit status %d, want success", err, code)
 	}

@@ -45,8 +45,10 @@ type watched struct {
 	consoles []string // files, one for each period in which a node had power
 	watching map[string]context.CancelFunc
 	followed string // the VM whose console is watched; empty: Machine
-	wg       sync.WaitGroup
-	closed   sync.Once
+	// volume has the VM's directory; empty: Volume1.
+	volume string
+	wg     sync.WaitGroup
+	closed sync.Once
 }
 
 // Raise starts a lab, which is taken down when the test ends.
