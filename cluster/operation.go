@@ -36,6 +36,8 @@ const (
 	opAttach          = pb.Operation_OPERATION_ATTACH
 	opVerify          = pb.Operation_OPERATION_VERIFY
 	opUpload          = pb.Operation_OPERATION_UPLOAD
+	opOfflineMove     = pb.Operation_OPERATION_OFFLINE_MOVE
+	opVolumeDrain     = pb.Operation_OPERATION_VOLUME_DRAIN
 )
 
 // Overlap says how a new operation on a VM is handled while another operation is in progress.

@@ -24,7 +24,7 @@ var (
 	// changeOps rewrite a VM's settings, which takes a moment.
 	changeOps = setOf(opSettingsChange, opDiskChange)
 	// retirementOps take a VM's name or directory away.
-	retirementOps = setOf(opRename, opTemplate, opDelete)
+	retirementOps = setOf(opRename, opTemplate, opDelete, opOfflineMove)
 	// cleanupOps remove the directory that a VM has left, which only a capture may still have open.
 	cleanupOps = setOf(opStorageCleanup)
 	// harmlessOps touch only files that the VM no longer writes: a former directory, or the layers of a checkpoint.
@@ -227,6 +227,15 @@ var operations = map[pb.Operation]operation{
 		name: "delete", noun: catalog.NounDeletion.With(), participle: catalog.ParticipleRemoved.With(),
 		kind:     byHandlerWhileOff,
 		overlaps: retiring,
+	},
+	opOfflineMove: {
+		name: "offline-move", noun: catalog.NounStorageMove.With(), participle: catalog.ParticipleStorageMoved.With(),
+		kind: byHandlerWhileOff, byOperator: true,
+		overlaps: retiring,
+	},
+	opVolumeDrain: {
+		name: "volume-drain", noun: catalog.NounVolumeDrain.With(), participle: catalog.ParticipleStorageMoved.With(),
+		kind: byHandlerAside,
 	},
 	opSettingsChange: {
 		name: "settings-change", noun: catalog.NounSettingsChange.With(), participle: catalog.ParticipleChanged.With(),

@@ -25,7 +25,7 @@ func allOperations() (all []pb.Operation) {
 }
 
 func TestTasksAsideNeitherWaitNorBlock(t *testing.T) {
-	for _, aside := range []pb.Operation{opVerify, opUpload} {
+	for _, aside := range []pb.Operation{opVerify, opUpload, opVolumeDrain} {
 		for _, op := range allOperations() {
 			d, _ := during(t, op, players[op].running)
 			d.must(claimOf(aside, "sql"))
@@ -212,6 +212,7 @@ var players = map[pb.Operation]player{
 	opImport:          claimer(opImport, false, false),
 	opRename:          claimer(opRename, false, true),
 	opTemplate:        claimer(opTemplate, false, true),
+	opOfflineMove:     claimer(opOfflineMove, false, true),
 	opDelete:          claimer(opDelete, false, true),
 	opSettingsChange:  claimer(opSettingsChange, true, true),
 	opDiskChange:      claimer(opDiskChange, true, true),

@@ -184,7 +184,7 @@ var layers = []string{
 	"cluster/agent", "cluster/answer",
 	"cluster/internal/tagview",
 	"cluster/notifier", "cluster/member", "cluster/internal/signin", "cluster/internal/quota",
-	"cluster/internal/provisioner", "cluster/internal/vmimport", "cluster/internal/checker",
+	"cluster/internal/provisioner", "cluster/internal/vmimport", "cluster/internal/relocate", "cluster/internal/checker",
 	"cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys",
 	"cluster/seed", "cluster/api", "cluster/node",
 }
@@ -234,7 +234,7 @@ var tools = []string{
 	"internal/tempdir", "internal/trash", "internal/qmp", "internal/mutant", "internal/bounded", "internal/socket", "internal/procfs",
 	"internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit",
 	"internal/secret", "internal/limit", "internal/qga", "internal/netbridge", "internal/qemucaps", "internal/child",
-	"internal/knowndir", "internal/sparse",
+	"internal/knowndir", "internal/sparse", "internal/treecopy",
 	"internal/chain", "internal/charset", "internal/vmwords", "internal/vmsetting", "internal/sshdir", "internal/qemudisk",
 	"internal/hold", "internal/mounttable", "internal/qcow2header", "internal/rpcerr", "internal/beneath",
 }

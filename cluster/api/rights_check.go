@@ -80,6 +80,7 @@ func (c *tagChecker) check(ctx context.Context, request any) error {
 	case *apipb.VmShowRequest, *apipb.VmStartRequest, *apipb.VmStopRequest, *apipb.VmControlRequest, *apipb.VmSaveRequest,
 		*apipb.VmDiscardStateRequest, *apipb.VmMoveRequest, *apipb.VmMoveStorageRequest, *apipb.VmScreenshotRequest, *apipb.VmSendKeysRequest,
 		*apipb.VmRemoveRequest, *apipb.VmDeleteRequest, *apipb.VmTemplateRequest, *apipb.Chunk,
+		*apipb.VmDiskMoveRequest, *apipb.CheckpointRenameRequest,
 		*apipb.CheckpointListRequest, *apipb.CheckpointCreateRequest, *apipb.CheckpointRevertRequest, *apipb.CheckpointDeleteRequest:
 		return c.checkVM(ctx, r.(interface{ GetName() string }).GetName())
 	case *apipb.LiveMigrateRequest, *apipb.QuickMigrateRequest, *apipb.MigrationCheckRequest, *apipb.MigrationCancelRequest:

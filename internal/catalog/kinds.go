@@ -21,7 +21,8 @@ var kinds = map[Scope][]string{
 		"backup-archived", "backup-attached", "backup-cancelled", "backup-damaged", "backup-detached", "backup-done", "backup-failed",
 		"backup-interrupted", "backup-not-archived", "backup-not-pruned", "backup-not-thawed", "backup-not-verified", "backup-removed",
 		"backup-restored", "backup-unscheduled", "backup-verified", "checkpoint-deleted", "checkpoint-failed", "checkpoint-made",
-		"checkpoint-merged", "checkpoint-old", "checkpoint-reverted", "checkpoints-found", "checkpoints-large", "disk-copy-done",
+		"checkpoint-merged", "checkpoint-old", "checkpoint-renamed",
+		"checkpoint-reverted", "checkpoints-found", "checkpoints-large", "disk-copy-done",
 		"disk-copy-failed", "group-added", "group-discarded", "group-moved", "group-not-moved", "group-not-saved", "group-not-started",
 		"group-policy", "group-removed", "group-renamed", "group-resumed", "group-saved", "group-saving", "group-state", "group-state-lost",
 		"group-state-refused", "group-tags", "group-wanted", "guest-failed", "guest-moved", "guest-reset", "guest-restarted", "guest-well",
@@ -43,7 +44,7 @@ var kinds = map[Scope][]string{
 	OfVolume: {
 		"key-removed", "trash-emptied", "trash-evicted", "trash-expired", "trash-failed", "volume-added", "volume-full", "volume-grown",
 		"volume-maintenance", "volume-move", "volume-moved", "volume-removed", "volume-removing", "volume-set", "volume-space",
-		"volume-state", "volume-stays", "volume-unmap",
+		"volume-drained", "volume-state", "volume-stays", "volume-unmap",
 	},
 	OfUser: {
 		"administrator-added", "administrator-removed", "administrator-renewed", "recovery-code-used", "user-added", "user-locked",

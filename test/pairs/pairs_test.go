@@ -28,7 +28,8 @@ const (
 func allOperations(t *testing.T) []pb.Operation {
 	// No command requests a disk-copy by itself. Its row is tested in package cluster, and by the scenario restore-started.
 	// The same holds for attach, which never ends by itself, and the scenario backup-attach. A verification and an upload touch no VM.
-	if want := len(pb.Operation_name) - 5; len(operations) != want {
+	// Nor does the drain of a volume. An offline-move is only for VMs that are not highly available.
+	if want := len(pb.Operation_name) - 7; len(operations) != want {
 		t.Fatalf("the test knows %d operations, want %d", len(operations), want)
 	}
 	return slices.Sorted(maps.Keys(operations))

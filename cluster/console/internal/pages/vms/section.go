@@ -44,6 +44,8 @@ var Section = ui.Section{
 		"vm-disk-add":           addVMDisk,
 		"vm-disk-grow":          growVMDisk,
 		"vm-disk-set":           setVMDisk,
+		"vm-disk-move":          moveVMDisk,
+		"vm-checkpoint-rename":  renameCheckpoint,
 		"vm-disk-remove":        removeVMDisk,
 		"vm-nic-add":            addVMNIC,
 		"vm-nic-set":            setVMNIC,

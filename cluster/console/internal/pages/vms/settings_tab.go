@@ -169,6 +169,7 @@ func vmDisksSection(p *ui.Page, m *vmDetails) vmSection {
 			Links: []ui.Link{
 				{Path: m.Wizard("vm-disk-grow", "disk", d.Path), Text: p.T("Grow")},
 				{Path: m.Wizard("vm-disk-set", "disk", d.Path), Text: p.T("Change")},
+				{Path: m.Wizard("vm-disk-move", "disk", d.Path), Text: p.T("Move to another volume")},
 				{Path: m.Wizard("vm-disk-remove", "disk", d.Path), Text: p.T("Remove")},
 			},
 		})

@@ -2,6 +2,7 @@ package vms
 
 import (
 	"context"
+	"strings"
 
 	"connectrpc.com/connect"
 
@@ -31,14 +32,14 @@ var moveStorage = ui.Wizard{
 		}, nil
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
-		g := ui.GroupNamed(a.Status, in.Get("name"))
-		if g == nil {
-			return ui.Plan{}, i18n.Fault("there is no VM %q", in.Get("name"))
+		r := &apipb.VmMoveStorageRequest{Name: in.Get("name"), To: in.Get("to"), Bandwidth: in.Rate("bandwidth")}
+		facts := []ui.Fact{{Name: a.T("To"), Text: r.To}}
+		if g := ui.GroupNamed(a.Status, r.Name); g != nil { // otherwise it is a template, or is not highly available
+			r.Name, facts = g.Name, append([]ui.Fact{{Name: a.T("From"), Text: g.Volume}}, facts...)
 		}
-		r := &apipb.VmMoveStorageRequest{Name: g.Name, To: in.Get("to"), Bandwidth: in.Rate("bandwidth")}
 		return ui.Plan{
-			Title: a.T("Move %s to %s?", g.Name, r.To), Facts: []ui.Fact{{Name: a.T("From"), Text: g.Volume}, {Name: a.T("To"), Text: r.To}},
-			Command: ui.Clusterctl("vm move-storage", g.Name).With("--to", r.To).When(r.Bandwidth > 0, "--bandwidth", ui.RateValue(r.Bandwidth)),
+			Title: a.T("Move %s to %s?", r.Name, r.To), Facts: facts,
+			Command: ui.Clusterctl("vm move-storage", r.Name).With("--to", r.To).When(r.Bandwidth > 0, "--bandwidth", ui.RateValue(r.Bandwidth)),
 			Run:     movingStorage(r),
 		}, nil
 	},
@@ -56,6 +57,11 @@ func movingStorage(r *apipb.VmMoveStorageRequest) ui.Work {
 			tell(i18n.Say("%s of %s are copied.", quantity.Text(u.Copied), quantity.Text(u.Total)))
 			if u.Done && !u.Moved {
 				return ui.Outcome{}, i18n.Fault("%s was not moved: %s", r.Name, u.Reason)
+			}
+			if len(u.DisksElsewhere) > 0 {
+				disks := strings.Join(u.DisksElsewhere, ", ")
+				text := i18n.Say("The directory of %s is on %s now. These disks were not moved: %s.", r.Name, r.To, disks)
+				return ui.Outcome{Text: text, Made: r.Name}, nil
 			}
 		}
 		return ui.Outcome{Text: i18n.Say("%s is on %s now.", r.Name, r.To), Made: r.Name}, stream.Err()
