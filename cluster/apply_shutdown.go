@@ -92,6 +92,12 @@ func (d *Database) shutdownBegin(c *pb.Command, k *pb.ShutdownBegin) *pb.Result 
 			x.Awaited[id] = n.Facts.GetBootId()
 		}
 	}
+	if FormatOf(d.s) >= clockFormat {
+		x.Epochs = map[uint64]uint64{}
+		for id := range x.Awaited {
+			x.Epochs[id] = d.s.Nodes[id].Epoch
+		}
+	}
 	d.s.Cluster.Shutdown = x
 	d.event(c, d.s.Cluster.Name, catalog.ClusterShutdownBegun.With(withReason(message.Plain(k.Why))))
 	for _, g := range d.groupsMatching(func(g *pb.Group) bool { return g.Type != TypeCluster }) {
@@ -162,7 +168,10 @@ func (d *Database) shutdownAdvance(c *pb.Command, k *pb.ShutdownAdvance) *pb.Res
 			return refuse(pb.Code_CODE_STALE, catalog.StillRuns.With(someNames(running)))
 		}
 		x.Phase, x.TookMs = phaseDown, max(c.AtMs-x.SinceMs, 1)
-		d.s.Cluster.SaveRate = cmp.Or(measuredSaveRate(d.s), d.s.Cluster.SaveRate)
+		// A drain with a deadline stops the VMs that it cannot save at this rate, so two clocks that differ must not set it.
+		if plausible := c.AtMs >= x.SinceMs && !inFuture(c.AtMs, x.SinceMs); plausible || FormatOf(d.s) < clockFormat {
+			d.s.Cluster.SaveRate = cmp.Or(measuredSaveRate(d.s), d.s.Cluster.SaveRate)
+		}
 		d.event(c, d.s.Cluster.Name, catalog.ClusterShutdownDone.With(seconds(time.Duration(x.TookMs)*time.Millisecond)))
 	case k.Phase == phaseHigh:
 		d.restartAfterShutdown(c, catalog.ServersHaveRestarted.With())
@@ -207,11 +216,16 @@ func (d *Database) restartAfterShutdown(c *pb.Command, why message.Text) {
 }
 
 // reportPowerOn reports that this node has restarted since the shutdown began. The start time of noded counts too: without noded,
-// a node runs nothing, as after a reboot.
+// a node runs nothing, as after a reboot. That time is compared with another node's clock, so the node must also have a new epoch.
 func reportPowerOn(s *pb.State, l Local) []Action {
 	x := shutdownOf(s)
 	boot, awaited := x.GetAwaited()[l.Node]
-	if !awaited || !shuttingDown(s) || !l.Lease || l.KeeperStartedMS <= x.SinceMs && (boot == "" || l.BootID == "" || l.BootID == boot) {
+	if !awaited || !shuttingDown(s) || !l.Lease {
+		return nil
+	}
+	epoch, known := x.Epochs[l.Node]
+	nodedRestarted := l.KeeperStartedMS > x.SinceMs && (!known || l.KeeperEpoch != epoch)
+	if !nodedRestarted && (boot == "" || l.BootID == "" || l.BootID == boot) {
 		return nil
 	}
 	back := &pb.ShutdownNodeBack{Id: x.Id, Node: l.Node}

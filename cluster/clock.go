@@ -9,14 +9,14 @@ import (
 // Each time in the database is from some node's wall clock, which may have been wrong by years. A time in the future must not hold
 // anything up until then, and nothing is destroyed only because a clock says that it is old.
 
-// clockSkew is the tolerated difference between the clocks of two nodes.
-const clockSkew = time.Hour
+// ClockSkew is the tolerated difference between the clocks of two nodes.
+const ClockSkew = time.Hour
 
 // clockFormat is the first database format in which Apply allows for wrong clocks.
 const clockFormat = 17
 
 // inFuture reports whether a stored time cannot be from the same clock as now.
-func inFuture(atMs, nowMs int64) bool { return atMs > nowMs+clockSkew.Milliseconds() }
+func inFuture(atMs, nowMs int64) bool { return atMs > nowMs+ClockSkew.Milliseconds() }
 
 // knownInFuture is inFuture for rules that Apply uses, on which all versions must agree.
 func knownInFuture(s *pb.State, atMs, nowMs int64) bool {

@@ -16,10 +16,14 @@ import (
 // other nodes must be fenced. The node itself reports that it has stopped, and comes up at a new
 // epoch, because the others may have fenced its current one. They may also have reached higher
 // epochs that this copy does not know, so the epochs of the new incarnation are above those. atMs
-// is the time by the clock of the node, in milliseconds.
-func (d *Database) Force(node uint64, atMs int64) {
+// is the time by the clock of the node, in milliseconds. It only dates the events.
+func (d *Database) Force(node uint64, atMs int64) { d.ForceAfter(node, atMs, 0) }
+
+// ForceAfter is Force for a node that has found an incarnation on the shared storage, of which its copy may know nothing. The new
+// incarnation replaces that one too.
+func (d *Database) ForceAfter(node uint64, atMs int64, stored uint64) {
 	c := &pb.Command{AtMs: atMs, By: node}
-	d.s.Cluster.Incarnation = nextIncarnation(d.s.Cluster.Incarnation, node, atMs)
+	d.s.Cluster.Incarnation = nextIncarnation(max(d.s.Cluster.Incarnation, stored), node)
 	d.event(c, d.nodeName(node), catalog.QuorumForced.With(d.nodeName(node)))
 	d.s.Cluster.Disarmed = nil // forcing quorum implies that the cluster should act
 	d.s.Nodes[node].Drain = nil
@@ -40,7 +44,7 @@ func (d *Database) Force(node uint64, atMs int64) {
 		n.LostMs, n.QuarantinedMs = nil, 0 // being marked down by forced quorum is not a node failure
 	}
 	d.s.NextNode += skippedNodes
-	d.raiseEpochs(d.s.Cluster.Incarnation / forcedBy)
+	d.raiseEpochs(firstEpoch(d.s.Cluster.Incarnation))
 	q := d.s.Quorum
 	q.FormerDisk = ""
 	q.FormerShare = ""
@@ -74,12 +78,41 @@ func (d *Database) raiseEpochs(least uint64) {
 // forcedBy is the factor that separates the node ID from the rest of an incarnation number.
 const forcedBy = 1 << 16
 
-// nextIncarnation returns the incarnation that begins when quorum is forced on a node. It is higher
-// than the current one, and than all that were forced earlier, as far as the clocks of the nodes
-// agree. If quorum is forced on two nodes that cannot reach each other, the later incarnation
-// replaces the earlier one when they meet. No two incarnations have the same number.
-func nextIncarnation(now, node uint64, atMs int64) uint64 {
-	return max(now/forcedBy+1, uint64(max(atMs, 0))/1000)*forcedBy + node%forcedBy
+// nextIncarnation returns the incarnation that begins when quorum is forced on a node that knows of the incarnation latest. If quorum
+// is forced on two nodes that know of the same one, that of the node with the higher ID replaces the other when they meet. No two
+// incarnations have the same number.
+func nextIncarnation(latest, node uint64) uint64 {
+	return (latest/forcedBy+1)*forcedBy + node%forcedBy
+}
+
+// The parts of the first epoch of an incarnation.
+const (
+	// forcedEpochs is above the epochs of a cluster that was never forced, and above those of earlier versions, which were the Unix time.
+	forcedEpochs = 1 << 32
+	// datedEpochs is the least epoch that is taken for such a time.
+	datedEpochs = 1 << 30
+	// epochsOfForce is the distance between successive incarnations, and epochsOfNode that between two that begin independently.
+	epochsOfForce = 1 << 24
+	epochsOfNode  = 1 << 16
+)
+
+// firstEpoch returns the least epoch of an incarnation. Epochs are ordered like incarnations, so that the one that prevails can open
+// the volumes. Their last 16 bits are part of a node's key, and are scattered so that two incarnations do not use the same keys.
+func firstEpoch(incarnation uint64) uint64 {
+	const golden = 0x9e3779b97f4a7c15 // Knuth, The Art of Computer Programming, section 6.4
+	scattered := incarnation * golden >> 49
+	return forcedEpochs + incarnation/forcedBy*epochsOfForce + incarnation%forcedBy*epochsOfNode%epochsOfForce + scattered
+}
+
+// IncarnationOfEpoch returns the incarnation in which a volume got an epoch, without the part that names a node.
+func IncarnationOfEpoch(epoch uint64) uint64 {
+	switch {
+	case epoch >= forcedEpochs:
+		return (epoch - forcedEpochs) / epochsOfForce * forcedBy
+	case epoch >= datedEpochs:
+		return epoch * forcedBy
+	}
+	return 0
 }
 
 // ErrSuperseded says that a log is of an earlier incarnation of the cluster than the node has

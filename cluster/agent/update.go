@@ -35,6 +35,7 @@ const (
 // whether it is still running.
 const (
 	commandLock   = "lock"
+	commandBegan  = "began" // by CLOCK_MONOTONIC, in ns
 	commandOutput = "output"
 	commandStatus = "status"
 	// commandShell runs $2 and then writes its exit status atomically into the directory $1.
@@ -142,6 +143,9 @@ func startCommand(dir, command string) error {
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		return err
 	}
+	if err := os.WriteFile(filepath.Join(dir, commandBegan), strconv.AppendInt(nil, int64(sinceBoot()), 10), 0o600); err != nil {
+		return err
+	}
 	cmd := exec.Command("sh", "-c", commandShell, "quorate-update", dir, command)
 	cmd.Stdout = output
 	cmd.Stderr = output
@@ -166,7 +170,7 @@ func waitCommand(ctx context.Context, dir string, limit time.Duration) error {
 		if err != nil || !runs {
 			return err
 		}
-		if time.Since(since) > limit {
+		if commandAge(dir, since) > limit {
 			return endCommand(ctx, dir)
 		}
 		select {
@@ -175,6 +179,23 @@ func waitCommand(ctx context.Context, dir string, limit time.Duration) error {
 		case <-ticker.C:
 		}
 	}
+}
+
+// commandAge returns how long a command has run. An update may restart clusterd and set the clock, and a package manager must not be
+// killed for that. Only a command that an earlier version has begun is timed by the wall clock.
+func commandAge(dir string, since time.Time) time.Duration {
+	text, _ := os.ReadFile(filepath.Join(dir, commandBegan))
+	began, err := strconv.ParseInt(string(text), 10, 64)
+	if err != nil {
+		return time.Since(since)
+	}
+	return sinceBoot() - time.Duration(began)
+}
+
+func sinceBoot() time.Duration {
+	var now unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // fails only for an unknown clock: clock_gettime(2)
+	return time.Duration(now.Nano())
 }
 
 // commandRuns reports whether a command is running, and since when.

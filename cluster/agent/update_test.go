@@ -47,3 +47,16 @@ func TestCommandOfAnUpdateIsFoundAgain(t *testing.T) {
 		t.Errorf("commandRuns of a command that never started = %v, %v, want false, nil", runs, err)
 	}
 }
+
+func TestClockDoesNotKillAnUpdate(t *testing.T) {
+	dir := t.TempDir()
+	if err := startCommand(dir, "true"); err != nil {
+		t.Fatal(err)
+	}
+	if age := commandAge(dir, time.Now().AddDate(-7, 0, 0)); age < 0 || age > time.Hour {
+		t.Errorf("after the clock was set seven years ahead, the command's age is %v, want moments", age)
+	}
+	if err := waitCommand(t.Context(), dir, time.Hour); err != nil {
+		t.Error(err)
+	}
+}

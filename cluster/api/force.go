@@ -8,7 +8,9 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/member"
 	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 )
 
@@ -34,6 +36,7 @@ func (h *API) QuorumForce(
 	}
 	res := &apipb.QuorumForceResponse{ClusterName: s.Cluster.Name, Warnings: cluster.ForceWarnings(s, m.ID.NodeID, reached)}
 	if r.Msg.ClusterName == "" {
+		res.Warnings = append(res.Warnings, earlierForceWarnings(ctx, m)...)
 		return connect.NewResponse(res), nil
 	}
 	if !strings.EqualFold(r.Msg.ClusterName, s.Cluster.Name) {
@@ -44,4 +47,16 @@ func (h *API) QuorumForce(
 	}
 	res.Done = true
 	return connect.NewResponse(res), nil
+}
+
+// earlierForceWarnings says what the shared storage shows of a force on another node.
+func earlierForceWarnings(ctx context.Context, m *member.Member) (warnings []string) {
+	stored, unread := m.StoredIncarnation(ctx)
+	if stored > m.Incarnation {
+		warnings = append(warnings, catalog.ForcedElsewhereBefore.With().String())
+	}
+	if len(unread) > 0 {
+		warnings = append(warnings, catalog.ForceWithoutStorage.With(message.ListOf(unread, ", ")).String())
+	}
+	return warnings
 }

@@ -119,12 +119,15 @@ func notifyAndReplace(c chan struct{}) chan struct{} {
 
 // Force starts a new incarnation of the cluster from the current state, with the given node as its only
 // voter.
-func (r *Database) Force(node uint64, atMs int64) {
+func (r *Database) Force(node uint64, atMs int64) { r.ForceAfter(node, atMs, 0) }
+
+// ForceAfter is like Force; see cluster.Database.ForceAfter.
+func (r *Database) ForceAfter(node uint64, atMs int64, stored uint64) {
 	r.writing.Lock()
 	defer r.writing.Unlock()
 	r.lockForChange()
 	defer r.mu.Unlock()
-	r.current.db.Force(node, atMs)
+	r.current.db.ForceAfter(node, atMs, stored)
 	r.spares = nil
 }
 

@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -41,7 +40,12 @@ func Watch(ctx context.Context, m *member.Member, leads func() bool) {
 		case <-tick.C:
 		}
 		var names []string
-		m.DB.View(func(s *pb.State) { names = slices.Collect(maps.Keys(s.Peers)) })
+		m.DB.View(func(s *pb.State) {
+			for name, peer := range s.Peers {
+				names = append(names, name)
+				withProvenSilence(m.ID.NodeID, peer, time.Now())
+			}
+		})
 		for _, name := range names {
 			if !leads() || !asking.Begin(name) {
 				continue

@@ -74,6 +74,16 @@ func (v *Volume) open(ctx context.Context, writeRoot func(loadedRoot) error) (*V
 	return v, nil
 }
 
+// StoredEpoch returns the epoch with which the volume on dev was last opened. It writes nothing, and the volume may be in use.
+func StoredEpoch(ctx context.Context, dev disk.Device) (uint64, error) {
+	l, err := ReadLabel(ctx, dev)
+	if err != nil {
+		return 0, err
+	}
+	r, err := (&Volume{dev: dev, label: l}).readRoot(ctx)
+	return r.epoch, err
+}
+
 // loadedRoot is a root that was read, with the content of each of its index blocks.
 type loadedRoot struct {
 	root

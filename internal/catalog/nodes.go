@@ -135,6 +135,11 @@ var (
 		"quorum show")
 	ForceWithoutDatabase = phrase("force-without-database",
 		"this node has no copy of the database: force quorum on another node")
+	ForcedElsewhereBefore = phrase("forced-elsewhere-before",
+		"Quorum was already forced on another node, and this node has missed that. All changes that were made there are lost.")
+	ForceWithoutStorage = phrase("force-without-storage",
+		"This node cannot read {disks}. If quorum was already forced on another node, bring the storage back first: "+
+			"otherwise that node's copy may replace this one.")
 	ForceWithQuorum        = phrase("force-with-quorum", "the cluster has quorum: there is nothing to force")
 	NewerDatabaseElsewhere = phrase("newer-database-elsewhere",
 		"{node} is reachable and has a newer copy of the database than this node: force quorum there")

@@ -190,6 +190,19 @@ func retryOnAttention(do func() error) error {
 	return err
 }
 
+// IncarnationAt returns the latest incarnation of a cluster that has taken a place.
+func IncarnationAt(ctx context.Context, place Place, clusterID string) (uint64, error) {
+	b := make([]byte, 2*blockSize)
+	if err := place.ReadHead(ctx, b); err != nil {
+		return 0, err
+	}
+	owner, incarnation, labelled := decodeLabel(b[labelOffset:])
+	if !labelled || owner != clusterID {
+		return 0, fmt.Errorf("%w: it is not the witness of this cluster", ErrForeign)
+	}
+	return incarnation, nil
+}
+
 // readHead reads label and heartbeat, and rejects a place that does not belong to clusterID, or belongs to a
 // later incarnation. old reports that the place belongs to an earlier incarnation.
 func readHead(ctx context.Context, place Place, clusterID string, incarnation uint64) (beat quorum.Beat, old bool, err error) {
