@@ -256,7 +256,7 @@ func (d *Database) replicaLeave(c *pb.Command, r *pb.Replica, k *pb.ReplicaLeave
 		r.Final = false
 		d.dropReplicaJobs(g)
 		d.event(c, r.Machine, catalog.ReplicaHandedOver.With(r.Machine, r.Peer))
-		d.backupsFollowFailover(c, r.Machine)
+		d.backupsFollow(c, r.Machine, true)
 	case r.Role == leaving:
 	case g.Saved != nil || g.Saving != nil:
 		return refuse(pb.Code_CODE_REFUSED, catalog.FailoverOfSavedVM.With(r.Machine))
@@ -290,7 +290,7 @@ func (d *Database) replicaTake(c *pb.Command, r *pb.Replica, k *pb.ReplicaTake) 
 		level, how = Warning, catalog.ByForce.With(k.From)
 	}
 	d.eventAt(c, level, r.Machine, catalog.ReplicaFailedOver.With(r.Machine, r.Peer, how))
-	d.backupsFollowFailover(c, r.Machine)
+	d.backupsFollow(c, r.Machine, !k.Forced)
 	return ok()
 }
 

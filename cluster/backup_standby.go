@@ -89,8 +89,12 @@ func CodedUnscheduledText(name, cluster string) message.Text {
 	return catalog.UnscheduledAtSite.With(name, cluster)
 }
 
-// backupsFollowFailover is called when a site failover has moved a VM to or from this cluster.
-func (d *Database) backupsFollowFailover(c *pb.Command, name string) {
+// backupsFollowFailover is backupsFollow for a failover that the peer has forced.
+func (d *Database) backupsFollowFailover(c *pb.Command, name string) { d.backupsFollow(c, name, false) }
+
+// backupsFollow is called when a site failover has moved a VM to or from this cluster. Whoever plans a failover reads
+// of a missing schedule in its output, and the status keeps that problem.
+func (d *Database) backupsFollow(c *pb.Command, name string, planned bool) {
 	if FormatOf(d.s) < IdentityFormat {
 		return
 	}
@@ -98,6 +102,6 @@ func (d *Database) backupsFollowFailover(c *pb.Command, name string) {
 		d.cancelBackups(c, g, CodedStaleCopy(d.s, g), func(j *pb.BackupJob) bool { return !IsReplicaTarget(j.Target) })
 	}
 	if there := Unscheduled(d.s, name); there != "" {
-		d.event(c, name, catalog.BackupUnscheduledAfterFailover.With(CodedUnscheduledText(name, there)))
+		d.eventAt(c, d.warningUnlessAsked(planned), name, catalog.BackupUnscheduledAfterFailover.With(CodedUnscheduledText(name, there)))
 	}
 }

@@ -22,6 +22,11 @@ func (d *Database) warningUnlessPlanned(planned bool) string {
 	return Warning
 }
 
+// warningUnlessAsked is warningUnlessPlanned for the events that were warnings until IncidentFormat.
+func (d *Database) warningUnlessAsked(asked bool) string {
+	return d.warningUnlessPlanned(asked && FormatOf(d.s) >= IncidentFormat)
+}
+
 // stopIsPlanned reports whether a node that goes down was expected to: it is drained, so that nothing fails with it, or it has
 // stopped in order to leave the cluster. A drained node that is declared dead while it still answers has a fault.
 func stopIsPlanned(s *pb.State, n *pb.Node, k *pb.NodeDown) bool {

@@ -33,15 +33,15 @@ func (w *WitnessWatch) Step(now time.Time, s *pb.State, host uint64, reason stri
 	case w.since.IsZero():
 		w.since = now
 	}
-	if now.Sub(w.since) < witnessLostAfter || witnessLossReported(s) {
+	if now.Sub(w.since) < witnessLostAfter || WitnessIsLost(s) {
 		return nil
 	}
 	name := cmp.Or(s.Disks[s.Quorum.WitnessDisk].GetName(), s.Quorum.WitnessShare)
 	return notes.Command(name, catalog.WitnessLost.With(name, withReason(message.Plain(reason))))
 }
 
-// witnessLossReported reports whether the newest event about the witness is that it is lost.
-func witnessLossReported(s *pb.State) bool {
+// WitnessIsLost reports whether the newest event about the witness is that it is lost.
+func WitnessIsLost(s *pb.State) bool {
 	for _, e := range slices.Backward(s.Events) {
 		if strings.HasPrefix(e.Kind, "witness-") {
 			return e.Kind == witnessLost

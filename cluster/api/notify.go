@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -11,10 +12,13 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
 	"quorate/cluster/notifier"
 	"quorate/cluster/notify"
+	"quorate/cluster/replica"
 	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 )
@@ -90,19 +94,20 @@ func (h *API) NotifyTest(
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	names, known := map[uint64]string{}, false
+	names := map[uint64]string{}
+	var target *pb.NotifyTarget
 	m.DB.View(func(s *pb.State) {
-		known = s.Notify[r.Msg.Name] != nil
+		target = proto.CloneOf(s.Notify[r.Msg.Name])
 		for id, n := range s.Nodes {
 			if n.State == pb.NodeState_NODE_STATE_UP {
 				names[id] = n.Name
 			}
 		}
 	})
-	if !known {
+	if target == nil {
 		return nil, noTarget(r.Msg.Name)
 	}
-	ctx, cancel := context.WithTimeout(ctx, notifyTestTimeout)
+	sending, cancel := context.WithTimeout(ctx, notifyTestTimeout)
 	defer cancel()
 	ids := slices.Sorted(maps.Keys(names))
 	res := &apipb.NotifyTestResponse{Results: make([]*apipb.SentTest, len(ids))}
@@ -120,7 +125,7 @@ func (h *API) NotifyTest(
 				defer done()
 				send = node.SendTest
 			}
-			if _, err := send(ctx, connect.NewRequest(&apipb.SendTestRequest{Name: r.Msg.Name})); err != nil {
+			if _, err := send(sending, connect.NewRequest(&apipb.SendTestRequest{Name: r.Msg.Name})); err != nil {
 				res.Results[i].Error = err.Error()
 				if ce := new(connect.Error); errors.As(err, &ce) {
 					res.Results[i].Error = ce.Message()
@@ -129,6 +134,58 @@ func (h *API) NotifyTest(
 		})
 	}
 	work.Wait()
+	if err := recordTest(ctx, m, target, res.Results); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(res), nil
+}
+
+// recordTest commits the outcome of a test. It has failed if any node could not send, because that node may be the next leader.
+func recordTest(ctx context.Context, m *member.Member, t *pb.NotifyTarget, results []*apipb.SentTest) error {
+	var format uint32
+	m.DB.View(func(s *pb.State) { format = cluster.FormatOf(s) })
+	if format < cluster.IncidentFormat || len(results) == 0 {
+		return nil
+	}
+	tried := &pb.NotifyTried{Name: t.Name, Id: t.Id, Test: true}
+	if i := slices.IndexFunc(results, func(r *apipb.SentTest) bool { return r.Error != "" }); i >= 0 {
+		tried.Fault = results[i].Node + ": " + notify.Line(results[i].Error)
+	}
+	_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NotifyTried{NotifyTried: tried}})
+	if replica.IsRefused(err) { // the target was changed or removed meanwhile
+		return nil
+	}
+	return err
+}
+
+// notificationService implements apipb's NotificationService.
+type notificationService struct{ h *API }
+
+// NotifyTargetSet implements the service.
+func (n notificationService) NotifyTargetSet(
+	ctx context.Context, r *connect.Request[apipb.NotifyTargetSetRequest],
+) (*connect.Response[apipb.NotifyInfo], error) {
+	m, err := n.h.member()
+	if err != nil {
+		return nil, err
+	}
+	if err := m.Barrier(ctx); err != nil {
+		return nil, err
+	}
+	var old *pb.NotifyTarget
+	m.DB.View(func(s *pb.State) { old = proto.CloneOf(s.Notify[r.Msg.Name]) })
+	if old == nil {
+		return nil, noTarget(r.Msg.Name)
+	}
+	t, err := notifier.ChangedTarget(old, r.Msg)
+	if err != nil {
+		return nil, rpcerr.Invalid(err)
+	}
+	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NotifySet{NotifySet: &pb.NotifySet{Target: t}}}); err != nil {
+		return nil, err
+	}
+	var res *apipb.NotifyInfo
+	m.DB.View(func(s *pb.State) { res = notifier.Info(s, cmp.Or(s.Notify[t.Name], t)) })
 	return connect.NewResponse(res), nil
 }
 

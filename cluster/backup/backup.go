@@ -74,6 +74,7 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	}
 	for _, t := range s.Notify {
 		t.Id, t.Progress = 0, nil
+		t.Outcome = nil
 	}
 	for _, t := range s.BackupTargets {
 		if t.Archive != nil && !secrets {

@@ -52,6 +52,10 @@ func email(ctx context.Context, t *pb.NotifyTarget, m *notify.Message) error {
 	msg.SetMessageIDWithValue(m.ID)
 	msg.SetDateWithValue(time.UnixMilli(m.Event.AtMs))
 	msg.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834: suppresses out-of-office replies
+	if m.Incident != "" && m.Incident != m.ID {          // RFC 5322, section 3.6.4: mail programs show the messages as one thread
+		msg.SetGenHeader(mail.HeaderInReplyTo, "<"+m.Incident+">")
+		msg.SetGenHeader(mail.HeaderReferences, "<"+m.Incident+">")
+	}
 	msg.SetBodyString(mail.TypeTextPlain, m.Body)
 	options := []mail.Option{mail.WithPort(int(to.Port)), mail.WithTimeout(deliverTimeout)}
 	if to.Tls {
@@ -80,6 +84,31 @@ type payload struct {
 	Target    string `json:"target"`
 	Repeats   uint32 `json:"repeats"`
 	Event     event  `json:"event"`
+	// Incident is missing from a message about a single event.
+	Incident *incident `json:"incident,omitempty"`
+}
+
+type incident struct {
+	ID     string  `json:"id"`
+	Phase  string  `json:"phase"`
+	Events []event `json:"events"`
+}
+
+func payloadOf(t *pb.NotifyTarget, m *notify.Message) payload {
+	out := payload{
+		ID: m.ID, Text: m.Subject, Cluster: m.Cluster.Name, ClusterID: m.Cluster.Id, Target: t.Name, Repeats: m.Repeats, Event: eventOf(m.Event),
+	}
+	if m.Incident != "" {
+		out.Incident = &incident{ID: m.Incident, Phase: m.Phase, Events: []event{}}
+		for _, e := range m.Events {
+			out.Incident.Events = append(out.Incident.Events, eventOf(e))
+		}
+	}
+	return out
+}
+
+func eventOf(e *pb.Event) event {
+	return event{e.Id, time.UnixMilli(e.AtMs).UTC().Format(time.RFC3339Nano), e.AtMs, e.Level, e.Kind, e.Subject, e.Text, e.CodedText}
 }
 
 type event struct {
@@ -101,11 +130,7 @@ var client = &http.Client{
 }
 
 func post(ctx context.Context, t *pb.NotifyTarget, m *notify.Message) error {
-	e := m.Event
-	body, err := json.Marshal(payload{
-		ID: m.ID, Text: m.Subject, Cluster: m.Cluster.Name, ClusterID: m.Cluster.Id, Target: t.Name, Repeats: m.Repeats,
-		Event: event{e.Id, time.UnixMilli(e.AtMs).UTC().Format(time.RFC3339Nano), e.AtMs, e.Level, e.Kind, e.Subject, e.Text, e.CodedText},
-	})
+	body, err := json.Marshal(payloadOf(t, m))
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/notify"
 	"quorate/cluster/replica"
@@ -119,9 +120,9 @@ func (n *Notifier) serve(ctx context.Context, name string, id uint64) {
 				continue
 			}
 			failures, step.Progress.Failing = 0, ""
-			n.record(ctx, t, step.Progress)
+			n.record(ctx, t, &pb.NotifyAdvance{Progress: step.Progress, Delivered: n.keepsOutcomes()})
 		case step.Progress != nil:
-			n.record(ctx, t, step.Progress)
+			n.record(ctx, t, &pb.NotifyAdvance{Progress: step.Progress})
 		default:
 			patience := time.Hour
 			if step.At > 0 {
@@ -144,21 +145,45 @@ func (n *Notifier) failed(ctx context.Context, t *pb.NotifyTarget, failures int,
 	pause = min(pause<<min(failures-1, 10), maxRetry)
 	n.Log.Warn("a notification was not delivered", zap.String("target", t.Name), zap.Int("attempt", failures), zap.Duration("next", pause),
 		zap.Error(err))
+	if n.keepsOutcomes() && (t.Outcome.GetFault() != err.Error() || t.Outcome.Test) {
+		tried := &pb.NotifyTried{Name: t.Name, Id: t.Id, Fault: err.Error()}
+		n.commit(ctx, &pb.Command{Kind: &pb.Command_NotifyTried{NotifyTried: tried}})
+	}
 	if failures >= reportAfterFailures {
 		if p := notify.Failing(t, err.Error()); p != nil {
-			n.record(ctx, t, p)
+			n.record(ctx, t, &pb.NotifyAdvance{Progress: p})
 		}
 	}
-	sleepOrWake(ctx, nil, pause)
+	n.backOff(ctx, t.Name, pause)
 }
 
-// record commits a target's delivery progress. It retries until the command is committed, or refused because
-// another leader has recorded progress.
-func (n *Notifier) record(ctx context.Context, t *pb.NotifyTarget, p *pb.NotifyProgress) {
-	for ctx.Err() == nil {
-		_, err := n.Propose(ctx, &pb.Command{
-			Kind: &pb.Command_NotifyAdvance{NotifyAdvance: &pb.NotifyAdvance{Name: t.Name, Id: t.Id, Progress: p}},
+// backOff waits for the pause, or until the target has accepted a test message.
+func (n *Notifier) backOff(ctx context.Context, name string, pause time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, pause)
+	defer cancel()
+	for accepted := false; !accepted && sleepOrWake(ctx, nil, pollInterval); {
+		n.DB.View(func(s *pb.State) {
+			last := s.Notify[name].GetOutcome()
+			accepted = last.GetTest() && last.Fault == ""
 		})
+	}
+}
+
+func (n *Notifier) keepsOutcomes() (keeps bool) {
+	n.DB.View(func(s *pb.State) { keeps = cluster.FormatOf(s) >= cluster.IncidentFormat })
+	return keeps
+}
+
+// record commits a target's delivery progress. That is refused if another leader has recorded progress.
+func (n *Notifier) record(ctx context.Context, t *pb.NotifyTarget, k *pb.NotifyAdvance) {
+	k.Name, k.Id = t.Name, t.Id
+	n.commit(ctx, &pb.Command{Kind: &pb.Command_NotifyAdvance{NotifyAdvance: k}})
+}
+
+// commit retries a command until it is committed or refused.
+func (n *Notifier) commit(ctx context.Context, cmd *pb.Command) {
+	for ctx.Err() == nil {
+		_, err := n.Propose(ctx, proto.CloneOf(cmd))
 		var refused *replica.RefusedError
 		if err == nil || errors.As(err, &refused) {
 			return

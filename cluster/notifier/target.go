@@ -181,18 +181,20 @@ func kinds(patterns []string) (out []string, err error) {
 // credential.
 func Info(s *pb.State, t *pb.NotifyTarget) *apipb.NotifyInfo {
 	out := &apipb.NotifyInfo{
-		Name: t.Name, Secret: t.Secret != "", Severity: t.Severity, Kinds: t.Kinds, Failing: t.Progress.GetFailing(),
-		Waiting: uint32(notify.Waiting(s, t)),
+		Name: t.Name, Secret: t.Secret != "", Severity: t.Severity, Kinds: t.Kinds, Waiting: uint32(notify.Waiting(s, t)), State: "unknown",
+	}
+	if last := cluster.LastNotification(t); last != nil {
+		out.State = "accepted"
+		if last.Fault != "" {
+			out.State = "failed"
+		}
+		out.Failing, out.TriedMs = last.Fault, last.AtMs
 	}
 	if m := t.Mail; m != nil {
-		scheme := "smtp://"
-		if m.Tls {
-			scheme = "smtps://"
-		}
 		out.Mail = m.To
 		out.From = m.From
 		out.User = m.User
-		out.Server = scheme + net.JoinHostPort(m.Host, strconv.FormatUint(uint64(m.Port), 10))
+		out.Server = serverURL(m)
 		return out
 	}
 	if u, err := url.Parse(t.Webhook); err == nil {
@@ -202,4 +204,13 @@ func Info(s *pb.State, t *pb.NotifyTarget) *apipb.NotifyInfo {
 		}
 	}
 	return out
+}
+
+// serverURL is the inverse of server.
+func serverURL(m *pb.Mail) string {
+	scheme := "smtp://"
+	if m.Tls {
+		scheme = "smtps://"
+	}
+	return scheme + net.JoinHostPort(m.Host, strconv.FormatUint(uint64(m.Port), 10))
 }

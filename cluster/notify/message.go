@@ -24,7 +24,13 @@ type Message struct {
 	// Repeats is the number of events in a summary, or 0 for a single event.
 	Repeats uint32
 	Cluster *pb.Cluster
+	// Incident is the ID of the first message about the same incident, or empty. Phase is begun, worse, continues or over, and
+	// Events are those since the last message about it.
+	Incident, Phase string
+	Events          []*pb.Event
 }
+
+const timeFormat = "2006-01-02 15:04:05 MST"
 
 // maxSubject is the longest subject, in characters.
 const maxSubject = 150
@@ -37,7 +43,7 @@ func newMessage(s *pb.State, t *pb.NotifyTarget, e *pb.Event, repeats uint32, mi
 	if repeats > 0 {
 		text = fmt.Sprintf("%d more times: %s", repeats, text)
 	}
-	m.Subject = shortened(fmt.Sprintf("[%s] %s: %s", m.Cluster.Name, e.Level, text))
+	m.Subject = subjectOf(s, e.Level+": "+text)
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n\n", text)
 	for line := range strings.Lines(e.Details) {
@@ -48,7 +54,7 @@ func newMessage(s *pb.State, t *pb.NotifyTarget, e *pb.Event, repeats uint32, mi
 	}
 	for _, row := range [][2]string{
 		{"Cluster", m.Cluster.Name},
-		{"Time", time.UnixMilli(e.AtMs).UTC().Format("2006-01-02 15:04:05 MST")},
+		{"Time", time.UnixMilli(e.AtMs).UTC().Format(timeFormat)},
 		{"Severity", e.Level},
 		{"Kind", e.Kind},
 		{"About", Line(e.Subject)},
@@ -95,9 +101,13 @@ func Line(text string) string {
 	}, text)
 }
 
-func shortened(text string) string {
-	if r := []rune(text); len(r) > maxSubject {
-		return string(r[:maxSubject-1]) + "…"
+func subjectOf(s *pb.State, title string) string {
+	return shortened(Line(fmt.Sprintf("[%s] %s", s.GetCluster().GetName(), title)), maxSubject)
+}
+
+func shortened(text string, characters int) string {
+	if r := []rune(text); len(r) > characters {
+		return string(r[:characters-1]) + "…"
 	}
 	return text
 }

@@ -5,8 +5,9 @@
 // returned with it. After a crash in between, the next leader makes the same decision, so the target receives
 // the message at least once, always with the same ID.
 //
-// Caveats: the result of Next must depend only on the database and, for summaries of repeated events, on the
-// given time. Otherwise a resent message would have a different ID or text.
+// Caveats: the message about one event must depend only on the database and, for summaries of repeated events, on the
+// given time. Otherwise a resent message would have a different ID or text. A message about an incident also describes
+// the state of the cluster, so it is recorded in the target's outbox before it is sent.
 package notify
 
 import (
@@ -39,8 +40,8 @@ type Step struct {
 	Message *Message
 	// Progress, if not nil, must be recorded.
 	Progress *pb.NotifyProgress
-	// At is when the next summary is due, in Unix ms, or 0 if none is pending. It is set only if there is
-	// nothing to do now.
+	// At is when Next must be called again although there is no new event, in Unix ms, or 0 for never. It is set only if
+	// there is nothing to do now.
 	At int64
 }
 
@@ -67,14 +68,19 @@ func isOwn(kind string) bool {
 func Next(s *pb.State, t *pb.NotifyTarget, now int64) Step {
 	p := proto.CloneOf(t.Progress)
 	p.Revision++
+	if stored := p.Outbox; stored != nil {
+		p.Outbox = nil
+		return Step{Message: messageInOutbox(s, t, stored), Progress: p}
+	}
 	if step, due := dueSummary(s, t, p, now); due {
 		return step
 	}
+	incidents := tracker{s: s, t: t, p: p, now: now}
 	counted := false
 	for _, e := range After(s.Events, p.Done) {
-		missed := e.Id - p.Done - 1 // not in the database any more
+		missed := e.Id - p.Done - 1 // not in the database any more, which only a message of its own can say
 		p.Done = e.Id
-		if !Wants(t, e) {
+		if missed == 0 && incidents.take(e) || !Wants(t, e) {
 			continue
 		}
 		if r := matchingRepeat(p.Repeats, e); r != nil {
@@ -83,30 +89,44 @@ func Next(s *pb.State, t *pb.NotifyTarget, now int64) Step {
 			counted = true
 			continue
 		}
-		if len(p.Repeats) < maxRepeats {
-			p.Repeats = append(p.Repeats, &pb.NotifyRepeat{Level: e.Level, Kind: e.Kind, Subject: e.Subject, SinceMs: e.AtMs})
-		}
+		countRepeats(p, e)
 		return Step{Message: newMessage(s, t, e, 0, missed), Progress: p}
 	}
-	if counted || p.Done-t.Progress.GetDone() >= lag {
+	incidents.advance()
+	unchanged := slices.EqualFunc(p.Incidents, t.Progress.GetIncidents(), func(a, b *pb.Incident) bool { return proto.Equal(a, b) })
+	if counted || !unchanged || p.Outbox != nil || p.Done-t.Progress.GetDone() >= lag {
 		return Step{Progress: p}
 	}
-	var at int64
+	return Step{At: nextLook(p, now)}
+}
+
+// nextLook returns Step.At.
+func nextLook(p *pb.NotifyProgress, now int64) (at int64) {
+	if len(p.Incidents) > 0 {
+		return now + lookInterval.Milliseconds()
+	}
 	for _, r := range p.Repeats {
 		if due := r.SinceMs + Window.Milliseconds(); r.Count > 0 && (at == 0 || due < at) {
 			at = due
 		}
 	}
-	return Step{At: at}
+	return at
+}
+
+// countRepeats begins to count the repeats of an event.
+func countRepeats(p *pb.NotifyProgress, e *pb.Event) {
+	if len(p.Repeats) < maxRepeats {
+		p.Repeats = append(p.Repeats, &pb.NotifyRepeat{Level: e.Level, Kind: e.Kind, Subject: e.Subject, SinceMs: e.AtMs})
+	}
 }
 
 // dueSummary drops expired repeat counters, and returns a summary for the first one that counted any events.
 // That counter then starts a new window.
 func dueSummary(s *pb.State, t *pb.NotifyTarget, p *pb.NotifyProgress, now int64) (Step, bool) {
-	over := func(r *pb.NotifyRepeat) bool { return !inWindow(r, now) }
-	p.Repeats = slices.DeleteFunc(p.Repeats, func(r *pb.NotifyRepeat) bool { return over(r) && r.Count == 0 })
+	expired := func(r *pb.NotifyRepeat) bool { return !inWindow(r, now) }
+	p.Repeats = slices.DeleteFunc(p.Repeats, func(r *pb.NotifyRepeat) bool { return expired(r) && r.Count == 0 })
 	for _, r := range p.Repeats {
-		if over(r) {
+		if expired(r) {
 			m := newMessage(s, t, r.Last, r.Count, 0)
 			r.Count = 0
 			r.Last = nil
@@ -120,11 +140,8 @@ func dueSummary(s *pb.State, t *pb.NotifyTarget, p *pb.NotifyProgress, now int64
 // inWindow reports whether a time is in the window of a repeat counter. One that begins far in the future is from a wrong clock,
 // and would hold back messages until then.
 func inWindow(r *pb.NotifyRepeat, atMs int64) bool {
-	return atMs < r.SinceMs+Window.Milliseconds() && atMs > r.SinceMs-maxClockSkew.Milliseconds()
+	return atMs < r.SinceMs+Window.Milliseconds() && atMs > r.SinceMs-cluster.ClockSkew.Milliseconds()
 }
-
-// maxClockSkew is the tolerated difference between the clocks of two nodes.
-const maxClockSkew = time.Hour
 
 // After returns the events whose ID is greater than done.
 func After(events []*pb.Event, done uint64) []*pb.Event {
@@ -145,6 +162,14 @@ func matchingRepeat(repeats []*pb.NotifyRepeat, e *pb.Event) *pb.NotifyRepeat {
 
 // Waiting counts the events that a target has not got yet.
 func Waiting(s *pb.State, t *pb.NotifyTarget) (n int) {
+	if stored := t.Progress.GetOutbox(); stored != nil {
+		n = max(len(stored.Events), 1)
+	}
+	for _, in := range t.Progress.GetIncidents() {
+		if in.DueMs != 0 {
+			n += len(in.Events)
+		}
+	}
 	for _, e := range After(s.Events, t.Progress.GetDone()) {
 		if Wants(t, e) {
 			n++

@@ -26,10 +26,11 @@ func (n nounNotify) command() *cobra.Command {
 sends them; after a failover, the next leader continues. Each event is sent at least once. If one
 is sent twice, both messages have the same Message-ID, or "id" for a webhook.
 
-If the same happens again within 10 minutes, it is counted, and the number is sent afterwards.`,
+Warnings and errors that belong together are one incident, with one message, and another when it is
+over. A webhook with the severity info gets each event on its own.`,
 		`  clusterctl notify add admins --mail ops@example.com --server mail.example.com
   clusterctl notify test admins`,
-		&cmdNotifyList{n.app}, &cmdNotifyAdd{app: n.app}, &cmdNotifyRemove{n.app}, &cmdNotifyTest{n.app})
+		&cmdNotifyList{n.app}, &cmdNotifyAdd{app: n.app}, &cmdNotifySet{app: n.app}, &cmdNotifyRemove{n.app}, &cmdNotifyTest{n.app})
 }
 
 // notifyNames completes the names of targets.
@@ -57,6 +58,8 @@ func (a *app) notifyTargets(targets []*apipb.NotifyInfo) {
 			state = fmt.Sprintf("failing, %d waiting: %s", t.Waiting, t.Failing)
 		case t.Waiting > 0:
 			state = fmt.Sprintf("%d waiting", t.Waiting)
+		case t.State == "unknown":
+			state = "unknown: not tested"
 		}
 		g.rows = append(g.rows, row(t.Name, cmp.Or(list(t.Mail), t.Webhook), t.Server, t.Severity, cmp.Or(list(t.Kinds), "all"), state))
 	}
@@ -102,8 +105,7 @@ node can lead the cluster: try it with ` + "`clusterctl notify test`" + `.
 If --server has no port, port 25 is used, or 587 with --user. Port 465 uses TLS from the
 beginning. A password is sent only over an encrypted connection.
 
-Passwords and tokens are stored in the cluster's database, which root on any node can read. To
-change a target, remove it and add it again.`,
+Passwords and tokens are stored in the cluster's database, which root on any node can read.`,
 		Example: `  clusterctl notify add admins --mail ops@example.com --server mail.example.com
   clusterctl notify add night --mail oncall@example.com --severity error --server smtps://mail.example.com --user quorate ` +
 			`--password-file /root/mail-password
@@ -140,14 +142,9 @@ func (c *cmdNotifyAdd) run(ctx context.Context, cl *client.Client, args []string
 	if c.tokenFile != "" && c.req.Webhook == "" {
 		return usage("--token-file is for --webhook: give the password of a mail server with --password-file")
 	}
-	if file := cmp.Or(c.passwordFile, c.tokenFile); file != "" {
-		var err error
-		if c.req.Secret, err = secret.ReadFile(file); err != nil {
-			return err
-		}
-		if c.req.Secret == "" {
-			return usage("%s is empty", file)
-		}
+	var err error
+	if c.req.Secret, err = notifySecretIn(cmp.Or(c.passwordFile, c.tokenFile)); err != nil {
+		return err
 	}
 	res, err := cl.Cluster.NotifyAdd(ctx, connect.NewRequest(&c.req))
 	if err != nil {
@@ -158,6 +155,18 @@ func (c *cmdNotifyAdd) run(ctx context.Context, cl *client.Client, args []string
 	}
 	c.app.notifyTargets([]*apipb.NotifyInfo{res.Msg})
 	return nil
+}
+
+// notifySecretIn reads a password or a token. There is none without a file.
+func notifySecretIn(file string) (string, error) {
+	if file == "" {
+		return "", nil
+	}
+	text, err := secret.ReadFile(file)
+	if err == nil && text == "" {
+		err = usage("%s is empty", file)
+	}
+	return text, err
 }
 
 type cmdNotifyRemove struct{ app *app }

@@ -31,6 +31,14 @@ func (f *fake) NotifyAdd(_ context.Context, r *connect.Request[apipb.NotifyAddRe
 	}), nil
 }
 
+func (f *fake) NotifyTargetSet(
+	_ context.Context, r *connect.Request[apipb.NotifyTargetSetRequest],
+) (*connect.Response[apipb.NotifyInfo], error) {
+	return connect.NewResponse(&apipb.NotifyInfo{
+		Name: r.Msg.Name, Webhook: "https://chat.example.com/(hidden)", Severity: r.Msg.Severity, State: "unknown",
+	}), nil
+}
+
 func (f *fake) NotifyRemove(
 	context.Context, *connect.Request[apipb.NotifyRemoveRequest],
 ) (*connect.Response[apipb.NotifyRemoveResponse], error) {

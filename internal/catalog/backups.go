@@ -33,7 +33,7 @@ var (
 	BackupReportSetOff             = event("backup-report-set.off", info, "there is no daily report about backups")
 	BackupReportSet                = event("backup-report-set", info, "the daily report about backups is sent at {time_of_day} {zone}")
 	BackupReport                   = event("backup-report", byState, "{summary}")
-	BackupUnscheduledAfterFailover = event("backup-unscheduled.after-failover", warning,
+	BackupUnscheduledAfterFailover = event("backup-unscheduled.after-failover", byState,
 		"{unscheduled}: add one there with `{action}`",
 		"backup schedule")
 	BackupArchived    = event("backup-archived", info, "{url} has the restore points of {vm} up to {point}")

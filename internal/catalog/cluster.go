@@ -3,6 +3,7 @@ package catalog
 // Events about the cluster as a whole.
 var (
 	NotifyAdded   = event("notify-added", info, "{target} gets notifications from now on")
+	NotifySet     = event("notify-set", info, "the notification target {target} was changed")
 	NotifyRemoved = event("notify-removed", info, "{target} gets no more notifications")
 	NotifyFailed  = event("notify-failed", warning,
 		"notifications do not reach {target}, and are sent again until they do: {now}")
@@ -16,7 +17,19 @@ var (
 var (
 	CommandWithoutKind     = phrase("command-without-kind", "command {id} has no kind")
 	NotifyTargetIncomplete = phrase("notify-target-incomplete", "a notification target needs either a mail server or a webhook")
-	TooManyNotifyTargets   = phrase("too-many-notify-targets",
+	NotifyTargetChanged    = phrase("notify-target-changed", "{target} was changed by someone else meanwhile: repeat the command")
+	NotifyTargetIsWebhook  = phrase("notify-target-is-webhook",
+		"{target} is a webhook, which has only a URL and a token: for e-mail, add another target with `{action}`",
+		"notify add")
+	NotifyTargetIsMail = refusalOf("webhook", "notify-target-is-mail",
+		"{target} gets e-mail, and has no URL: for a webhook, add another target with `{action}`",
+		"notify add")
+	NotifySecretAndNone = phrase("notify-secret-and-none",
+		"--no-secret removes the user, the password and the token: give none of them with it")
+	NotifyNothingToChange = phrase("notify-nothing-to-change", "no setting of {target} was given: name at least one")
+	NotifySecretStays     = phrase("notify-secret-stays",
+		"the stored password or token of {target} is not sent to another server or URL: give it again, or remove it with --no-secret")
+	TooManyNotifyTargets = phrase("too-many-notify-targets",
 		"there are {count} notification targets, which is the limit: remove one with `{action}`",
 		"notify remove")
 	ReplicaWithoutDatabase = phrase("replica-without-database", "this replica has not received the database yet")

@@ -21,11 +21,22 @@ func notificationsPage(a ui.Request) error {
 	if res != nil && len(res.Targets) == 0 {
 		a.Health.Title = a.T("Nobody is notified of failures.")
 	}
+	anyFails := false
 	for _, t := range res.GetTargets() {
-		state := ui.TextCell(a.T("reachable"))
-		if t.Failing != "" {
-			state = ui.PanelCell{Sign: "risk", Text: a.T("%d events wait", t.Waiting), Reason: message.Plain(t.Failing)}
+		state := ui.PanelCell{Text: a.T("the last message was accepted")}
+		switch {
+		case t.Failing != "":
+			state = ui.PanelCell{Sign: "risk", Text: a.T("the last message has failed"), Reason: message.Plain(t.Failing)}
+			if t.Waiting > 0 {
+				state.Text = a.T("%d events wait", t.Waiting)
+			}
 			a.Health.Sign, a.Health.Title = "risk", a.T("The messages to %s are not delivered.", t.Name)
+			anyFails = true
+		case t.State != "accepted":
+			state.Text = a.T("unknown: send a test message")
+			if !anyFails {
+				a.Health.Sign, a.Health.Title = "risk", a.T("No message was sent to %s yet.", t.Name)
+			}
 		}
 		p.Rows = append(p.Rows, ui.PanelRow{
 			ID: t.Name, Cells: []ui.PanelCell{
@@ -34,7 +45,10 @@ func notificationsPage(a ui.Request) error {
 				{Text: severityText(a.Page, t.Severity), Detail: strings.Join(t.Kinds, ", ")},
 				state,
 			},
-			Buttons: []ui.Opener{a.Opener("notify-test", a.T("Test"), "name", t.Name), a.Opener("notify-remove", a.T("Remove"), "name", t.Name)},
+			Buttons: []ui.Opener{
+				a.Opener("notify-test", a.T("Test"), "name", t.Name), a.Opener("notify-set", a.T("Change"), "name", t.Name),
+				a.Opener("notify-remove", a.T("Remove"), "name", t.Name),
+			},
 		})
 	}
 	a.OfferButtons(a.Opener("notify-mail", a.T("Add e-mail recipients")), a.Opener("notify-webhook", a.T("Add a webhook")))
@@ -97,14 +111,19 @@ var notifyByMail = ui.Wizard{
 		if r.User == "" && r.Secret != "" || r.User != "" && r.Secret == "" && in.Get("step") == "do" {
 			return ui.Plan{}, i18n.Fault("type both the user and the password, or neither")
 		}
-		for address := range strings.FieldsFuncSeq(in.Get("mail"), func(r rune) bool { return r == ',' || r == ';' }) {
-			if address = strings.TrimSpace(address); address != "" {
-				r.Mail = append(r.Mail, address)
-			}
-		}
+		r.Mail = recipientsIn(in)
 		return notificationPlan(a, in, r, ui.Command{}.WithList("--mail", r.Mail, "").With("--server", r.Server).With("--from", r.From).
 			With("--user", r.User).WithFile("--password-file", r.User != "")), nil
 	},
+}
+
+func recipientsIn(in ui.Input) (addresses []string) {
+	for address := range strings.FieldsFuncSeq(in.Get("mail"), func(r rune) bool { return r == ',' || r == ';' }) {
+		if address = strings.TrimSpace(address); address != "" {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
 }
 
 var notifyByWebhook = ui.Wizard{

@@ -22,6 +22,7 @@ var Section = ui.Section{
 	Wizards: map[string]ui.Wizard{
 		"notify-mail":    notifyByMail,
 		"notify-webhook": notifyByWebhook,
+		"notify-set":     changeNotification,
 		"notify-test":    testNotification,
 		"notify-remove":  removeNotification,
 		"note":           addNote,
