@@ -52,48 +52,32 @@ type failover struct {
 func (h *Sites) ReplicaFailover(
 	ctx context.Context, r *connect.Request[apipb.ReplicaFailoverRequest], out *connect.ServerStream[apipb.ReplicaUpdate],
 ) error {
-	name := r.Msg.Machine
-	if r.Msg.Point != "" && !r.Msg.Force {
-		return invalid(catalog.EarlierPointNeedsForce.Err())
-	}
-	k, err := h.making(ctx, name, out)
+	f, err := h.newFailover(ctx, r.Msg, out)
 	if err != nil {
 		return err
 	}
-	f := &failover{vmBuilder: k, req: r.Msg, name: name, volume: k.peer.Volume}
-	began := time.Now()
-	all, silent := exchangeWithin(ctx, k.m, k.peer.Name, responseLimit(k.peer, r.Msg.Force, began))
-	if k.replica, k.peer, err = replicaOf(k.m, name); err != nil { // reload, to include the peer's response
+	theirs, silent, err := f.askPeer(ctx)
+	if err != nil {
 		return err
 	}
-	if silent != nil {
-		f.silentSince = began
-		if k.peer.Silent != "" && k.peer.SilentMs < began.UnixMilli() {
-			f.silentSince = time.UnixMilli(k.peer.SilentMs)
-		}
+	done := &apipb.ReplicaUpdate{Machine: f.name}
+	resumes, err := f.wasInterrupted()
+	if err != nil {
+		return err
 	}
-	if lies, _ := k.m.Find(name, ""); lies != "" {
-		f.volume = lies
+	if resumes {
+		return f.activate(ctx, done)
 	}
-	f.folder = k.m.Folder(f.volume, name)
-	done := &apipb.ReplicaUpdate{Machine: name}
-	if cluster.Sends(k.replica) && !k.replica.Conflict {
-		if k.m.Known(name) {
-			return rpcerr.Refused(catalog.FailoverFromWrongSite.Err(name, k.peer.Name))
-		}
-		return f.activate(ctx, done) // resume an interrupted failover
-	}
-	theirs := standingIn(all, name)
 	if err := f.refusal(theirs, silent); err != nil {
 		return err
 	}
 	// Without the trash, the earlier copy would be deleted before the restore point is known to be intact.
-	if _, absent := os.Lstat(f.folder); r.Msg.Force && !r.Msg.StayOff && (absent != nil || k.m.TrashKeep() > 0) {
-		if err := k.startEarly(r.Msg.Start); err != nil {
+	if _, absent := os.Lstat(f.folder); r.Msg.Force && !r.Msg.StayOff && (absent != nil || f.m.TrashKeep() > 0) {
+		if err := f.startEarly(r.Msg.Start); err != nil {
 			return err
 		}
 	}
-	take := &pb.ReplicaTake{Machine: name, Forced: r.Msg.Force, From: "the disks that it had here"}
+	take := &pb.ReplicaTake{Machine: f.name, Forced: r.Msg.Force, From: "the disks that it had here"}
 	point, err := f.disks(ctx, theirs)
 	if err != nil {
 		return withRPCCode(err)
@@ -109,23 +93,83 @@ func (h *Sites) ReplicaFailover(
 	return f.activate(ctx, done)
 }
 
-// reportEmptyDisks names the disks of which the restore point has no data, because backups leave them out.
-func (f *failover) reportEmptyDisks(ctx context.Context, point protection.Point) {
+func (h *Sites) newFailover(ctx context.Context, r *apipb.ReplicaFailoverRequest, out *connect.ServerStream[apipb.ReplicaUpdate]) (
+	*failover, error,
+) {
+	if r.Point != "" && !r.Force {
+		return nil, invalid(catalog.EarlierPointNeedsForce.Err())
+	}
+	k, err := h.making(ctx, r.Machine, out)
+	if err != nil {
+		return nil, err
+	}
+	f := &failover{vmBuilder: k, req: r, name: r.Machine, volume: k.peer.Volume}
+	if volume, _ := k.m.Find(f.name, ""); volume != "" {
+		f.volume = volume
+	}
+	f.folder = k.m.Folder(f.volume, f.name)
+	return f, nil
+}
+
+// askPeer returns the VM's status at the peer, or in silent why the peer does not respond.
+func (f *failover) askPeer(ctx context.Context) (theirs *pb.ReplicaStanding, silent, err error) {
+	began := time.Now()
+	limit := responseLimit(withProvenSilence(f.m.ID.NodeID, f.peer, began), f.req.Force, began)
+	all, silent := exchangeWithin(ctx, f.m, f.peer.Name, limit)
+	if f.replica, f.peer, err = replicaOf(f.m, f.name); err != nil { // reload, to include the peer's response
+		return nil, nil, err
+	}
+	if silent != nil {
+		f.silentSince = began
+		now := time.Now()
+		if peer := withProvenSilence(f.m.ID.NodeID, f.peer, now); peer.Silent != "" && peer.SilentMs < began.UnixMilli() {
+			f.silentSince = now.Add(time.UnixMilli(peer.SilentMs).Sub(now)) // keeps the monotonic reading
+		}
+	}
+	return standingIn(all, f.name), silent, nil
+}
+
+// wasInterrupted reports whether this cluster has taken the VM over, but not added it. It refuses a VM that belongs here already.
+func (f *failover) wasInterrupted() (bool, error) {
+	if !cluster.Sends(f.replica) || f.replica.Conflict {
+		return false, nil
+	}
+	if f.m.Known(f.name) {
+		return false, rpcerr.Refused(catalog.FailoverFromWrongSite.Err(f.name, f.peer.Name))
+	}
+	return true, nil
+}
+
+// isPlanned reports whether the peer hands the VM over.
+func (f *failover) isPlanned(theirs *pb.ReplicaStanding) bool {
+	return !f.req.Force && theirs.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY
+}
+
+// usesLocalCopy reports whether the VM's directory here is newer than its restore points.
+func (f *failover) usesLocalCopy(theirs *pb.ReplicaStanding) bool {
+	return !f.isPlanned(theirs) && f.req.Point == "" && (f.replica.LocalNewest || f.replica.Conflict) && f.m.Known(f.name)
+}
+
+// emptyDisks names the disks of which a restore point has no data, because backups leave them out.
+func (f *failover) emptyDisks(ctx context.Context, point protection.Point) (empty []string) {
 	if point.ID == "" {
-		return
+		return nil
 	}
 	from, err := f.fromPoint(ctx, point, f.folder)
 	if err != nil {
-		return // the VM was just made from these files, and must not wait for a warning
+		return nil // a failover must not wait for a warning
 	}
 	settings, _ := from.Original()
-	var empty []string
 	for _, d := range settings.Disks {
 		if _, has := from.Sizes[d.Path]; d.NoBackup && !has {
 			empty = append(empty, filepath.Base(d.Path))
 		}
 	}
-	if len(empty) > 0 {
+	return empty
+}
+
+func (f *failover) reportEmptyDisks(ctx context.Context, point protection.Point) {
+	if empty := f.emptyDisks(ctx, point); len(empty) > 0 {
 		warning := catalog.ReplicaDisksEmpty.With(f.name, message.ListOf(empty, ", "))
 		f.reportStep(catalog.StepWarning.With(warning))
 		f.m.NoteAs(ctx, f.name, warning)
@@ -159,8 +203,7 @@ func (f *failover) refusal(theirs *pb.ReplicaStanding, silent error) error {
 // disks puts the disks to run into the VM's directory, and returns their restore point. The result is empty
 // if the existing local disks are used.
 func (f *failover) disks(ctx context.Context, theirs *pb.ReplicaStanding) (point protection.Point, err error) {
-	planned := !f.req.Force && theirs.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY
-	if !planned && f.req.Point == "" && (f.replica.LocalNewest || f.replica.Conflict) && f.m.Known(f.name) {
+	if f.usesLocalCopy(theirs) {
 		f.early = nil
 		return point, f.renewLocalCopy(ctx)
 	}
@@ -171,13 +214,20 @@ func (f *failover) disks(ctx context.Context, theirs *pb.ReplicaStanding) (point
 			Operation: pb.Operation_OPERATION_RESTORE, Machine: f.name, Detail: detail.String(),
 			CodedDetail: messagepb.Of(detail),
 		},
-		Name: f.name, Volume: f.volume, Replace: true, IfTaken: catalog.RenameOrDeleteAdvice.With(),
+		Name: f.name, Volume: f.volume, Replace: true, DropsCheckpoints: true, IfTaken: catalog.RenameOrDeleteAdvice.With(),
+	}
+	checkpoints, err := f.checkEarlierCopy()
+	if err != nil {
+		return point, rpcerr.Refused(catalog.EarlierCopyIrreplaceable.Err(err))
+	}
+	if !checkpoints.IsZero() {
+		f.reportStep(checkpoints)
 	}
 	node := f.node(f.name)
 	if _, err := provision.CheckName(ctx, node, request); err != nil {
 		return point, rpcerr.Refused(catalog.EarlierCopyIrreplaceable.Err(errorMessage(err)))
 	}
-	source := &failoverSource{failover: f, planned: planned}
+	source := &failoverSource{failover: f, planned: f.isPlanned(theirs)}
 	result, err := provision.Run(ctx, node, request, source)
 	if result.Leftover != nil {
 		f.reportStep(catalog.StepEarlierDisksRemain.With(f.name, message.OfError(result.Leftover)))
@@ -221,7 +271,7 @@ func (f *failover) takeOver(ctx context.Context, take *pb.ReplicaTake) error {
 		asked := time.Now()
 		limit := askTimeout
 		if peer, err := peerNamed(f.m, f.peer.Name); err == nil && !f.silentSince.IsZero() { // it may have come back during the copy
-			limit = responseLimit(peer, true, asked)
+			limit = responseLimit(withProvenSilence(f.m.ID.NodeID, peer, asked), true, asked)
 		}
 		all, err := exchangeWithin(ctx, f.m, f.peer.Name, limit)
 		theirs := standingIn(all, f.name)

@@ -77,7 +77,7 @@ func (f *failover) machineOf(ctx context.Context, point protection.Point) (vm.Fr
 		}
 		return nil
 	}
-	return p, err
+	return f.withEmptyCheckpointList(ctx, p), err
 }
 
 // discardOldCopy moves the copy that an earlier failover has left here to the trash: it may have writes that were never

@@ -2,6 +2,7 @@ package site
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -106,7 +107,7 @@ func (h *Sites) handlePeerRequest(
 	case *sitepb.Request_Offer:
 		a.Point, after, err = h.receive(ctx, m, c, p, subject.Offer)
 	case *sitepb.Request_Sync:
-		if err = checkReplicated(m, p, subject.Sync); err == nil {
+		if err = cmp.Or(checkReplicated(m, p, subject.Sync), checkHandOver(m, subject.Sync)); err == nil {
 			a.Point, err = syncNow(ctx, m, subject.Sync)
 		}
 	case *sitepb.Request_HandOver:
@@ -159,7 +160,7 @@ func syncNow(ctx context.Context, m *member.Member, machine string) (point *pb.B
 		case !cluster.Sends(r):
 			return false, rpcerr.Refused(catalog.NoLongerSentBy.Err(machine, s.Cluster.Name))
 		case r.Job < res.Number:
-			return false, nil
+			return false, checkCapture(s, machine)
 		case r.Fault != "":
 			return false, rpcerr.Refused(catalog.WasNotReplicated.Err(machine, r.CodedFault.Text(r.Fault)))
 		default:

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
@@ -61,16 +63,8 @@ func (c *cmdReplicaFailover) run(ctx context.Context, cl *client.Client, args []
 			return err
 		}
 	}
-	names := clean(list(args))
-	warning := names + " will be shut down in the other cluster, and started here.\n"
-	if c.req.Force {
-		warning = "Data that " + names + " wrote after the restore point will be lost. Make sure that it does not run in the other cluster.\n"
-	}
-	if len(args) > 1 {
-		warning += "Confirm this for all of them with the name of the first. "
-	}
 	if !c.yes {
-		if err := c.app.confirmMachine(args[0], warning); err != nil {
+		if err := c.confirm(ctx, cl, args); err != nil {
 			return err
 		}
 	}
@@ -88,6 +82,40 @@ func (c *cmdReplicaFailover) run(ctx context.Context, cl *client.Client, args []
 	}
 	_, err = failOver(c.app, args[0])
 	return err
+}
+
+// confirm shows what the cluster would do, and prompts for the name of the first VM.
+func (c *cmdReplicaFailover) confirm(ctx context.Context, cl *client.Client, vms []string) error {
+	names := clean(list(vms))
+	warning := names + " will be shut down in the other cluster, and started here.\n"
+	switch {
+	case c.req.Force:
+		warning = "Data that " + names + " wrote after the restore point will be lost. Make sure that it does not run in the other cluster.\n"
+	case c.req.StayOff:
+		warning = names + " will be shut down in the other cluster, and stay off here.\n"
+	}
+	var notes strings.Builder
+	for _, name := range vms {
+		c.req.Machine = name
+		res, err := cl.Failovers.ReplicaFailoverCheck(ctx, connect.NewRequest(&c.req))
+		switch {
+		case connect.CodeOf(err) == connect.CodeUnimplemented: // the node runs an older version
+		case err != nil && len(vms) == 1:
+			return err
+		case err != nil: // one VM does not hold up the others
+			_, reason := client.Explain(err)
+			fmt.Fprintf(&notes, "%s cannot be failed over now: %s\n", clean(name), clean(reason))
+		default:
+			for _, note := range res.Msg.Notes {
+				fmt.Fprintf(&notes, "%s.\n", clean(note.Text))
+			}
+		}
+	}
+	warning += notes.String()
+	if len(vms) > 1 {
+		warning += "Confirm this for all of them with the name of the first. "
+	}
+	return c.app.confirmMachine(vms[0], warning)
 }
 
 // followReplica shows the steps of a failover and returns the final update, which it also prints if the

@@ -75,6 +75,19 @@ var (
 		"{peer} no longer replicates {vm}, and may still run it: to run its last restore point here too, run {command}")
 	EarlierCopyIrreplaceable = phrase("earlier-copy-irreplaceable",
 		"this cluster's earlier copy of the VM cannot be replaced: {cause}")
+	EarlierCopyNotOff = phrase("earlier-copy-not-off",
+		"{vm} is not off here yet: wait for that, or run `{action}`",
+		"vm stop {vm:sh} --hard")
+	EarlierCopyHasCheckpoints = phrase("earlier-copy-has-checkpoints",
+		"{vm} has the checkpoints {checkpoints} here, and the trash is off: delete them with `{action}`, or switch the trash on",
+		"checkpoint delete {vm:sh} --all")
+	FailoverUsesLocalCopy  = phrase("failover-uses-local-copy", "{vm} will get the disks that it has in this cluster")
+	FailoverUsesPoint      = phrase("failover-uses-point", "{vm} will get the disks of the restore point {id}, of {time}")
+	FailoverEmptiesDisks   = phrase("failover-empties-disks", "These disks of {vm} will be empty, because replicas leave them out: {disks}")
+	StepCheckpointsTrashed = phrase("step-checkpoints-trashed",
+		"The checkpoints of the earlier copy of {vm} will go to the trash with it: {checkpoints}")
+	StepCheckpointsDeleted = phrase("step-checkpoints-deleted",
+		"The trash is off, so the checkpoints of the earlier copy of {vm} will be deleted with it: {checkpoints}")
 	ClusterdStoppingRunAgain = phrase("clusterd-stopping-run-again", "clusterd is stopping: run the command again")
 	SolveAndRepeat           = phrase("solve-and-repeat", "{cause}; run the command again when that is solved")
 	DirectoryHasNamesake     = phrase("directory-has-namesake",

@@ -45,6 +45,9 @@ func (p *procedure) checkName(ctx context.Context) error {
 			if p.AssumeOff {
 				s = withStopped(s, p.Name)
 			}
+			if p.DropsCheckpoints {
+				s = withoutCheckpoints(s, p.Name)
+			}
 			err = CheckReplacement(s, p.Name, p.Volume, p.claimed)
 		}
 	})
@@ -109,6 +112,16 @@ func withStopped(s *pb.State, name string) *pb.State {
 	g := s.Groups[name]
 	g.Desire = pb.Desire_DESIRE_STOPPED
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Epoch: g.Epoch}
+	return s
+}
+
+// withoutCheckpoints returns a copy of a database in which a VM has no checkpoints. Its work on them stays.
+func withoutCheckpoints(s *pb.State, name string) *pb.State {
+	if len(s.Groups[name].Checkpoints.GetList()) == 0 {
+		return s
+	}
+	s = proto.CloneOf(s)
+	s.Groups[name].Checkpoints.List = nil
 	return s
 }
 

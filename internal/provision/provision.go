@@ -43,6 +43,8 @@ type Request struct {
 	IfTaken message.Text
 	// Replace allows the VM to take the place of one with its name on its volume.
 	Replace bool
+	// DropsCheckpoints allows that for a VM with checkpoints. The new directory must have a newer list, which the database adopts.
+	DropsCheckpoints bool
 	// AssumeOff has Check treat the VM that is replaced as off.
 	AssumeOff bool
 	// OriginFollows skips the check of the origin of incomplete disks, because its backup target is yet to be added.

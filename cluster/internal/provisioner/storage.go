@@ -140,7 +140,13 @@ func BuildFromPoint(ctx context.Context, m *member.Member, p vm.FromPoint, origi
 	if early != nil {
 		p = fill.Stage(ctx, m.DB, p, origin, early.Bandwidth, commit)
 	} else {
-		p.Finish = func(string, vm.Settings, map[string]string) error { return commit() }
+		finish := p.Finish
+		p.Finish = func(folder string, s vm.Settings, names map[string]string) error {
+			if err := commit(); err != nil || finish == nil {
+				return err
+			}
+			return finish(folder, s, names)
+		}
 	}
 	_, err := p.Make()
 	return err

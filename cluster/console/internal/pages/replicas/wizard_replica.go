@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
 	"quorate/internal/quantity"
@@ -160,8 +161,20 @@ var failOverReplica = ui.Wizard{
 				{Name: a.T("Restore point"), Text: cmp.Or(r.Point, a.T("the newest"))}, {Name: a.T("Lag"), Text: lagCell(a.Page, replica).Text},
 			}
 		}
-		return p, ui.TypedName(in, name)
+		notes, err := failoverNotes(a, r)
+		p.Facts = append(p.Facts, notes...)
+		return p, cmp.Or(err, ui.TypedName(in, name))
 	},
+}
+
+// failoverNotes returns what the cluster says that a failover would use and lose.
+func failoverNotes(a ui.Request, r *apipb.ReplicaFailoverRequest) (facts []ui.Fact, err error) {
+	failovers := apipbconnect.NewFailoverServiceClient(a.Server.TransportOf(a.User), "http://clusterd")
+	res, err := ui.Message(failovers.ReplicaFailoverCheck(a.Ctx, connect.NewRequest(r)))
+	for _, note := range res.GetNotes() {
+		facts = append(facts, ui.Fact{Name: r.Machine, Text: a.ReportedText(note.CodedText.Text(note.Text))})
+	}
+	return facts, err
 }
 
 func testNetworkField(a ui.Request) ui.Field {

@@ -61,6 +61,13 @@ var failOverSite = ui.Wizard{
 			p.Warning = a.T("What they wrote after their restore points will be lost. Make sure that they do not run at the other site.")
 		}
 		p.Command = ui.Clusterctl("replica failover", order...).When(kind == "forced", "--force", "--no-wait")
+		for _, name := range order {
+			notes, err := failoverNotes(a, &apipb.ReplicaFailoverRequest{Machine: name, Force: kind == "forced"})
+			if err != nil { // one VM does not hold up the others
+				notes = []ui.Fact{{Name: name, Text: a.T("It cannot be failed over now: %s", err)}}
+			}
+			p.Facts = append(p.Facts, notes...)
+		}
 		return p, ui.TypedName(in, a.Status.Cluster.Name)
 	},
 }
