@@ -269,7 +269,7 @@ func (d *Database) drainHold(c *pb.Command, k *pb.DrainHold) *pb.Result {
 		g.HardStop = false
 		g.Restarts = 0
 		g.NotBeforeMs = 0
-		d.event(c, g.Name, catalog.GroupWantedStoppedForDrain.With(g.Name, n.Name))
+		d.eventAt(c, d.warningUnlessAsked(true), g.Name, catalog.GroupWantedStoppedForDrain.With(g.Name, n.Name))
 	}
 	if !slices.Contains(n.Drain.Held, g.Name) {
 		n.Drain.Held = append(n.Drain.Held, g.Name)
@@ -280,7 +280,7 @@ func (d *Database) drainHold(c *pb.Command, k *pb.DrainHold) *pb.Result {
 // drainSaves reports whether a group that cannot move is saved for the drain of its node. A group
 // of resources has no state to save, and is stopped.
 func drainSaves(n *pb.Node, g *pb.Group) bool {
-	return n.Drain.GetForce() == pb.DrainForce_DRAIN_FORCE_SAVE && g.Type != TypeRole
+	return savesByForce(n.Drain.GetForce(), g)
 }
 
 // startHeldOn starts a VM that was stopped for a drain on another node.

@@ -104,7 +104,8 @@ func newBalancing(s *pb.State, h *Holdings, load map[uint64]NodeLoad, busy func(
 func (b *balancing) movable(g *pb.Group) bool {
 	return g.Type == TypeVM && runsIdle(b.s, g) && !balancedLately(g, b.with.wallMS) && !failsBack(g) && !b.away[g.Name] && !b.moved[g.Name] &&
 		// all VMs of the affinity rule would have to migrate
-		!slices.ContainsFunc(b.with.relations(g.Name), func(r relation) bool { return together(r.rule) })
+		!slices.ContainsFunc(b.with.relations(g.Name), func(r relation) bool { return together(r.rule) }) &&
+		CheckOperation(b.s, g.Name, opMigration) == nil
 }
 
 // mayMove reports whether a VM can migrate to a node that its policy prefers at least as much as the current

@@ -193,6 +193,9 @@ func (p *planner) leave(g *pb.Group) Leave {
 		if first := p.with.waitsForMove(g, l.To); l.How == LeaveLive && first != "" {
 			l.decide(LeaveWaits, catalog.FollowsVM.With(first))
 		}
+		if l.How == LeaveLive && hasAttachment(p.s, g) {
+			l.decide(LeaveLive, catalog.LosesAttachedDisks.With())
+		}
 	case current && state == pb.GroupState_GROUP_STATE_PAUSED:
 		l.decide(LeaveNot, catalog.PausedBecause.With(withReason(g.Status.CodedDetail.Text(g.Status.Detail))))
 	default:

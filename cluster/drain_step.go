@@ -252,11 +252,10 @@ func (c *Controller) force(in Input, n *pb.Node, g *pb.Group, why message.Text) 
 		since = in.Now
 		c.drains.stuck[g.Name] = since
 	}
-	d := Database{s: in.State}
-	switch {
-	case n.Drain.Force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED, drained(n):
+	switch hold := holdOf(in.State, g, n.Drain.Force); {
+	case hold == notHeld, drained(n):
 		return nil, why
-	case drainSaves(n, g) && d.refuseSave(g) != nil:
+	case hold == heldUnsaveable:
 		return nil, catalog.CannotBeSavedInState.With(why)
 	case in.Now.Sub(since) < forceAfter, c.pauses(in, g.Name, n.Drain.Setbacks[g.Name]):
 		return nil, why

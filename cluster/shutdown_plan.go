@@ -72,10 +72,14 @@ func savesInShutdown(g *pb.Group, stop bool) bool {
 	return !stop && g.Type == TypeVM && (g.Status.GetState() != pb.GroupState_GROUP_STATE_PAUSED || pausedOnRequest(g))
 }
 
-// saveIsHeldUp reports whether a shutdown that begins now would stop a VM after savePatience, because its save is refused. A shutdown
-// cancels migrations, and lets saves end.
+// briefOps end well within savePatience, or when a shutdown begins.
+var briefOps = controlOps | setOf(opStart, opSave, opMigration, opStorageMove, opCheckpoint)
+
+// saveIsHeldUp reports whether a shutdown that begins now would stop a VM after savePatience, because its save is refused.
 func saveIsHeldUp(s *pb.State, g *pb.Group) bool {
-	return isOnline(g) && g.Migration == nil && g.Saving == nil && (&Database{s: s}).refuseSave(g) != nil
+	return slices.ContainsFunc(activities(s, g.Name), func(a activity) bool {
+		return !a.idle && !briefOps.has(a.op) && a.overlap(opSave) == Refused
+	})
 }
 
 // measuredSaveRate returns the MiB of memory per second that a complete shutdown has saved, or 0 if it has stopped a VM, which
@@ -123,7 +127,9 @@ func PlanShutdown(s *pb.State, stop bool, stopTime func(name string) time.Durati
 		var out ShutdownWave
 		var stopping, timeout time.Duration
 		for _, g := range w.groups {
-			saves, waits := savesInShutdown(g, stop), time.Duration(0)
+			var waits time.Duration
+			endsSaved := g.Saving != nil && g.Saving.To == 0 // a quick migration is cancelled
+			saves := endsSaved || g.Desire == pb.Desire_DESIRE_STARTED && savesInShutdown(g, stop)
 			if saves && saveIsHeldUp(s, g) {
 				saves = false
 				waits = savePatience

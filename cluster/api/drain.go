@@ -42,6 +42,11 @@ func (h *API) NodeDrain(
 			&apipb.DrainItem{Name: l.Name, Kind: l.Kind, How: l.How, To: cluster.NodeName(s, l.To), Why: why.String(), CodedWhy: messagepb.Of(why)})
 	}
 	m.AskMovers(ctx, id, res.Plan)
+	for _, l := range res.Plan {
+		if l.How == cluster.LeaveNot && (l.Kind == "machine" || l.Kind == "group") {
+			l.Why, l.CodedWhy = messagepb.Split(cluster.ExplainHold(s, s.Groups[l.Name], force, l.CodedWhy.Text(l.Why)))
+		}
+	}
 	if r.Msg.Check {
 		return connect.NewResponse(res), nil
 	}

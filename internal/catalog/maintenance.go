@@ -5,7 +5,7 @@ var (
 	NodeDrain = event("node-drain", byState,
 		"the drain of {node} has begun{reason}. Its VMs and volumes move to other nodes")
 	NodeDrained                = event("node-drained", info, "{node} is drained: nothing runs on it{names}{more_names}")
-	GroupWantedStoppedForDrain = event("group-wanted.stopped-for-drain", warning,
+	GroupWantedStoppedForDrain = event("group-wanted.stopped-for-drain", byState,
 		"{vm} is being stopped: it cannot be moved off {node}, which is being drained")
 	GroupWantedStartedElsewhere = event("group-wanted.started-elsewhere", info,
 		"{vm} will be started on {other_node:node}: it was stopped for the drain of {node}")
@@ -123,6 +123,9 @@ var (
 	NamedNodeBeingDrained    = phrase("named-node-being-drained", "{node} is being drained")
 	MigrationWillBeRetried   = phrase("migration-will-be-retried",
 		"its migration to {node} failed {times}, and will be retried: {reason}")
+	StoppedInstead       = phrase("stopped-instead", "{reason}; it will be shut down")
+	SavedInstead         = phrase("saved-instead", "{reason}; it will be saved")
+	LosesAttachedDisks   = phrase("loses-attached-disks", "the attached disks of a restore point will be detached")
 	CannotBeSavedInState = phrase("cannot-be-saved-in-state",
 		"{reason}; it cannot be saved in this state (--force stop would stop it)")
 	AndOthers      = phrase("and-others", "{waits}; and {count} others")

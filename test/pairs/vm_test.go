@@ -12,7 +12,7 @@ import (
 )
 
 // fixture describes how a VM is prepared.
-type fixture struct{ absent, running, checkpoints, point, replica bool }
+type fixture struct{ absent, running, checkpoints, point, replica, excluded bool }
 
 // vm is the VM of one test. It is on s2 and Volume1 at first.
 type vm struct {
@@ -35,6 +35,10 @@ func newVM(t *testing.T, f fixture) *vm {
 	must(t, "vm", "add", v.name)
 	if v.info(v.name).Owner != "s2" {
 		must(t, "vm", "move", v.name, "--to", "s2")
+	}
+	if f.excluded {
+		must(t, "vm", "disk", "add", v.name, "--size", "1MiB")
+		must(t, "vm", "disk", "set", v.name, "disk1.raw", "--backup=false")
 	}
 	v.boot(v.name)
 	if f.checkpoints || f.point {
@@ -186,4 +190,12 @@ func (v *vm) remove() {
 			cluster1.Ctl(ctx, "s1", "vm", "delete", in.Name, "--yes")
 		}
 	}
+}
+
+// removeFromPeer deletes the VM that a failover has made at the other site.
+func (v *vm) removeFromPeer() {
+	ctx := context.WithoutCancel(v.t.Context())
+	cluster1.Ctl(ctx, peerNode, "replica", "disable", v.name, "--force")
+	cluster1.Ctl(ctx, "s1", "replica", "disable", v.name, "--force")
+	cluster1.Ctl(ctx, peerNode, "vm", "delete", v.name, "--yes")
 }

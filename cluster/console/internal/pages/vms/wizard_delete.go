@@ -42,6 +42,9 @@ var deleteMachine = ui.Wizard{
 		if res.Msg.Saved {
 			p.Warning += " " + a.T("Its saved memory will be lost.")
 		}
+		if len(res.Msg.Disks) > 0 {
+			p.Facts = append(p.Facts, ui.Fact{Name: a.T("Disks on other volumes"), Text: strings.Join(res.Msg.Disks, ", ")})
+		}
 		if len(res.Msg.Foreign) > 0 {
 			p.Facts = append(p.Facts, ui.Fact{Name: a.T("Deleted with it"), Text: strings.Join(res.Msg.Foreign, ", ")})
 		}
