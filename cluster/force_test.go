@@ -36,7 +36,7 @@ func TestForceBeginsANewIncarnation(t *testing.T) {
 	}
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 1, Epoch: s.Nodes[1].Epoch, Fencer: 1, SaidStopped: true}}})
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: s.Nodes[1].Epoch}}})
-	d.refused(assign(1, 1), "not yet fenced")
+	d.refused(assign(s.Groups["sql"].Epoch, 1), "not yet fenced")
 	if !slices.ContainsFunc(s.Events, func(e *pb.Event) bool { return e.Kind == "quorum-forced" }) {
 		t.Fatal("no event reports that quorum was forced")
 	}
