@@ -92,8 +92,8 @@ func CodedUnscheduledText(name, cluster string) message.Text {
 // backupsFollowFailover is backupsFollow for a failover that the peer has forced.
 func (d *Database) backupsFollowFailover(c *pb.Command, name string) { d.backupsFollow(c, name, false) }
 
-// backupsFollow is called when a site failover has moved a VM to or from this cluster. Whoever plans a failover reads
-// of a missing schedule in its output, and the status keeps that problem.
+// backupsFollow is called when a site failover has moved a VM to or from this cluster. The output of a planned failover
+// names a missing schedule, and the status keeps that problem.
 func (d *Database) backupsFollow(c *pb.Command, name string, planned bool) {
 	if FormatOf(d.s) < IdentityFormat {
 		return

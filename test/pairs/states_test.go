@@ -78,7 +78,8 @@ func stateCommands() map[string]stateCommand {
 		"revert": "any", "rename": "gone", "template": "gone", "delete": "gone",
 	}
 	for op, o := range operations {
-		if name := cluster.OperationName(op); op != opCleanup && (o.running || o.off) {
+		name := cluster.OperationName(op)
+		if op != opCleanup && (o.running || o.off) {
 			all[name] = stateCommand{operation: o, leaves: leaves[name]}
 		}
 	}
