@@ -289,6 +289,10 @@ func (d *Database) applyNotify(c *pb.Command) *pb.Result {
 		return d.notifyRemove(c, k.NotifyRemove)
 	case *pb.Command_NotifyAdvance:
 		return d.notifyAdvance(c, k.NotifyAdvance)
+	case *pb.Command_NotifySet:
+		return d.notifySet(c, k.NotifySet)
+	case *pb.Command_NotifyTried:
+		return d.notifyTried(c, k.NotifyTried)
 	}
 	return nil
 }

@@ -37,6 +37,8 @@ func (h *API) Services() http.Handler {
 	mux.Handle(apipbconnect.NewInventoryServiceHandler(inventoryService{h}, opts))
 	mux.Handle(apipbconnect.NewHealthServiceHandler(healthService{h}, opts))
 	mux.Handle(apipbconnect.NewRecordServiceHandler(recordService{h}, opts))
+	mux.Handle(apipbconnect.NewFailoverServiceHandler(h.Sites, opts))
+	mux.Handle(apipbconnect.NewNotificationServiceHandler(notificationService{h}, opts))
 	mux.Handle(apipbconnect.NewQuotaServiceHandler(quotaService{h}, opts))
 	mux.Handle(apipbconnect.NewRemovalServiceHandler(removalService{h}, opts))
 	mux.Handle(apipbconnect.NewUploadServiceHandler(uploadService{h}, opts))

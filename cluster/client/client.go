@@ -40,6 +40,8 @@ type Client struct {
 	Enrolment apipbconnect.EnrolmentServiceClient
 	Accounts  apipbconnect.AccountServiceClient
 	Health    apipbconnect.HealthServiceClient
+	Failovers apipbconnect.FailoverServiceClient
+	Notify    apipbconnect.NotificationServiceClient
 	Quotas    apipbconnect.QuotaServiceClient
 	Record    apipbconnect.RecordServiceClient
 	Removals  apipbconnect.RemovalServiceClient
@@ -98,6 +100,8 @@ func newClient(rt http.RoundTripper, url string, transports ...*http.Transport) 
 		Enrolment: apipbconnect.NewEnrolmentServiceClient(h, url),
 		Accounts:  apipbconnect.NewAccountServiceClient(h, url),
 		Health:    apipbconnect.NewHealthServiceClient(h, url),
+		Failovers: apipbconnect.NewFailoverServiceClient(h, url),
+		Notify:    apipbconnect.NewNotificationServiceClient(h, url),
 		Quotas:    apipbconnect.NewQuotaServiceClient(h, url),
 		Record:    apipbconnect.NewRecordServiceClient(h, url),
 		Removals:  apipbconnect.NewRemovalServiceClient(h, url),

@@ -166,6 +166,14 @@ var clusterForms = []formCase{
 		"notify-webhook", "url=https://example.com/HUSH&kinds=node-down", "notify add webhook --webhook URL --severity warning --kind node-down",
 		`NotifyAdd name: "webhook" webhook: "https://example.com/HUSH" severity: "warning" kinds: "node-down"`,
 	},
+	{
+		"notify-set&name=ops", "server=mx&user=q&secret=HUSH", "notify set ops --server mx --user q --password-file FILE --severity warning",
+		`NotifyTargetSet name: "ops" server: "mx" user: "q" secret: "HUSH" severity: "warning"`,
+	},
+	{
+		"notify-set&name=chat", "kinds=&no-secret=yes", "notify set chat --no-secret --severity info --kind all",
+		`NotifyTargetSet name: "chat" severity: "info" kinds: "all" no_secret: true`,
+	},
 	{"notify-test&name=ops", "", "notify test ops", `NotifyTest name: "ops"`},
 	{"notify-remove&name=ops", "", "notify remove ops", `NotifyRemove name: "ops"`},
 	{"note", "text=new switch", "events add 'new switch' --level info", `EventAdd text: "new switch" level: "info"`},

@@ -63,7 +63,8 @@ var fixedResponses = map[protoreflect.Name]string{
 	"NotifyList": `targets {name: "ops" mail: "ops@example.com" server: "mail.example.com:587" severity: "warning"}
 		targets {name: "chat" webhook: "https://chat.example.com/…" severity: "info" kinds: "backup-*" failing: TEXT waiting: 3}`,
 	"NotifyTest": `results {node: "WS08R2-S1"} results {node: "WS08R2-S2" error: "connection refused"}`,
-	"NotifyAdd":  "", "NotifyRemove": "", "EventAdd": "",
+	"NotifyAdd":  "", "NotifyRemove": "", "NotifyTargetSet": "",
+	"ReplicaFailoverCheck": `notes {text: TEXT}`, "EventAdd": "",
 	"FenceList": `nodes {node: "WS08R2-S1" agent: "fence_ipmilan" options {key: "ip" value: TEXT} always: true} nodes {node: "WS08R2-S2"}`,
 	"FenceTest": `results {node: "WS08R2-S1" from: "WS08R2-S2" on: true}`, "FenceSet": "", "FenceNow": "", "NodeSet": "",
 	"ShutdownPlan": `estimate_ms: 42000 longest_ms: 340000 waves {saved: ["vWS08-SQL01", "vWS08-EX01"] stopped: "Files"}

@@ -74,6 +74,8 @@ func (f *fake) Services() http.Handler {
 	m.Handle(apipbconnect.NewHealthServiceHandler(apipbconnect.UnimplementedHealthServiceHandler{}, fixed))
 	m.Handle(apipbconnect.NewRecordServiceHandler(fakeRecord{}, fixed))
 	m.Handle(apipbconnect.NewRemovalServiceHandler(fakeRemovals{}, fixed))
+	m.Handle(apipbconnect.NewFailoverServiceHandler(apipbconnect.UnimplementedFailoverServiceHandler{}, fixed))
+	m.Handle(apipbconnect.NewNotificationServiceHandler(apipbconnect.UnimplementedNotificationServiceHandler{}, fixed))
 	m.Handle(apipbconnect.NewQuotaServiceHandler(apipbconnect.UnimplementedQuotaServiceHandler{}, fixed))
 	m.Handle(apipbconnect.NewNodeServiceHandler(apipbconnect.UnimplementedNodeServiceHandler{}, fixed))
 	m.Handle(apipbconnect.NewAccountServiceHandler(fakeAccounts{f: f}, logged))

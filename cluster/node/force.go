@@ -72,12 +72,13 @@ var errPartOver = errors.New("this node has just stopped participating in the cl
 // force starts a new incarnation of the cluster from this node's state, with this node as the only voter. The
 // new log is complete before it replaces the old one, so a crash leaves one valid log.
 func (n *Node) force(m *part) error {
+	stored, _ := m.admin.StoredIncarnation(m.ctx) // the command has warned of what cannot be read
 	if !n.detach(m, errors.New("quorum is being forced on this node")) {
 		return connect.NewError(connect.CodeUnavailable, errPartOver)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	err := n.rewriteLog(ctx, m)
+	err := n.rewriteLog(ctx, m, stored)
 	fresh := err == nil
 	if berr := n.startMembership(m.id, &fresh); berr != nil {
 		n.mu.Lock()
@@ -94,7 +95,7 @@ func (n *Node) force(m *part) error {
 
 // rewriteLog writes the log of the new incarnation. It includes old entries beyond the known commit index,
 // because they may have been committed.
-func (n *Node) rewriteLog(ctx context.Context, m *part) error {
+func (n *Node) rewriteLog(ctx context.Context, m *part, stored uint64) error {
 	path := n.opt.LogPath()
 	dev, err := file.Open(path, 0)
 	if err != nil {
@@ -104,7 +105,7 @@ func (n *Node) rewriteLog(ctx context.Context, m *part) error {
 	if err = errors.Join(err, dev.Close()); err != nil {
 		return err
 	}
-	snap, err := forcedSnapshot(state, m.id.NodeID, time.Now().UnixMilli())
+	snap, err := forcedSnapshot(state, m.id.NodeID, time.Now().UnixMilli(), stored)
 	if err != nil {
 		return err
 	}
@@ -115,9 +116,9 @@ func (n *Node) rewriteLog(ctx context.Context, m *part) error {
 }
 
 // forcedSnapshot returns the initial snapshot of a new incarnation.
-func forcedSnapshot(state consensus.State, node uint64, atMs int64) (*raftpb.Snapshot, error) {
+func forcedSnapshot(state consensus.State, node uint64, atMs int64, stored uint64) (*raftpb.Snapshot, error) {
 	r := replica.New()
-	return consensus.Forced(state, r, node, func() { r.Force(node, atMs) })
+	return consensus.Forced(state, r, node, func() { r.ForceAfter(node, atMs, stored) })
 }
 
 // supersede discards this node's state in favour of a later incarnation. The incarnation is recorded first,

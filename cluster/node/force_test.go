@@ -38,7 +38,7 @@ func foundedLog(t *testing.T) consensus.State {
 // TestForceKeepsWhatMayHaveBeenCommitted checks that forcing quorum applies entries that a majority may have
 // stored, and that the new log starts after the end of the old one.
 func TestForceKeepsWhatMayHaveBeenCommitted(t *testing.T) {
-	snap, err := forcedSnapshot(foundedLog(t), 1, 5)
+	snap, err := forcedSnapshot(foundedLog(t), 1, 5, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestRecordedIncarnationSurvivesCrash(t *testing.T) {
 	if _, err := n.incarnationOf(old); !errors.Is(err, cluster.ErrSuperseded) {
 		t.Fatalf("incarnationOf the old log = %v, want ErrSuperseded", err)
 	}
-	snap, err := forcedSnapshot(old, 1, 5)
+	snap, err := forcedSnapshot(old, 1, 5, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -70,6 +70,7 @@ func newFake(t *testing.T) *fake {
 	mux.Handle(apipbconnect.NewRecordServiceHandler(fakeRecord{}, opt))
 	mux.Handle(apipbconnect.NewRemovalServiceHandler(fakeRemovals{}, opt))
 	mux.Handle(apipbconnect.NewHealthServiceHandler(fakeHealth{}, opt))
+	mux.Handle(apipbconnect.NewNotificationServiceHandler(f, opt))
 	mux.Handle(apipbconnect.NewQuotaServiceHandler(fakeQuotas{}, opt))
 	serveOnSocket(t, f.socket, mux)
 	return f

@@ -46,6 +46,7 @@ var goldenCommands = map[string]string{
 	"task_cancel":          "task cancel 17",
 	"notify_list":          "notify list",
 	"notify_add":           "notify add chat --webhook https://chat.example.com/hooks/x1y2 --kind node-*",
+	"notify_set":           "notify set chat --kind all --severity error",
 	"notify_remove":        "notify remove chat",
 	"notify_test":          "notify test chat",
 	"disarm":               "disarm --for 30m --why switch",

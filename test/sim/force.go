@@ -126,7 +126,7 @@ func (n *node) rewrite(c *clusterd) {
 			return err
 		}
 		r := forcedReplica{cluster.NewDatabase(), map[uint64]uint64{}}
-		snap, err := consensus.Forced(state, r, n.id, func() { r.db.Force(n.id, n.wall()) })
+		snap, err := consensus.Forced(state, r, n.id, func() { r.db.ForceAfter(n.id, n.wall(), n.w.storedIncarnation()) })
 		if err != nil {
 			return err
 		}
@@ -136,6 +136,16 @@ func (n *node) rewrite(c *clusterd) {
 		n.w.checks.force.forced(n, c.incarnation, applied, state, r)
 		return nil
 	})
+}
+
+// storedIncarnation is what `quorum force` finds on the volumes that respond.
+func (w *world) storedIncarnation() (latest uint64) {
+	for l, last := range w.checks.volume.epoch {
+		if !l.down {
+			latest = max(latest, cluster.IncarnationOfEpoch(last.epoch))
+		}
+	}
+	return latest
 }
 
 // replaceLog atomically replaces the node's log with a new one.

@@ -37,14 +37,11 @@ type Session struct {
 	Display, Provisional bool
 }
 
-// clockSkew is how far the clock of the node that began a session may be ahead.
-const clockSkew = time.Hour
-
 // InTime reports whether a session that began at since has not expired. One that began in the future is from a wrong clock, and
 // would last until then.
 func InTime(since, now time.Time) bool {
 	age := now.Sub(since)
-	return age > -clockSkew && age < SessionTime
+	return age > -cluster.ClockSkew && age < SessionTime
 }
 
 // record returns the record of a session that was not used after its sign-in.
