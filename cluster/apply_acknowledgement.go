@@ -6,7 +6,6 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/internal/evidence"
 	"quorate/internal/catalog"
 )
 
@@ -38,7 +37,7 @@ func (d *Database) acknowledge(c *pb.Command, k *pb.Acknowledgement) *pb.Result 
 	}
 	kept := slices.DeleteFunc(slices.Clone(d.s.Acknowledgements), func(a *pb.Acknowledgement) bool { return a.Problem == k.Problem })
 	if len(kept) >= maxAcknowledgements { // only now is the proposer's clock trusted to remove any
-		kept = slices.DeleteFunc(kept, func(a *pb.Acknowledgement) bool { return !evidence.InForce(a, c.AtMs) })
+		kept = slices.DeleteFunc(kept, func(a *pb.Acknowledgement) bool { return !AcknowledgementCounts(a, c.AtMs) })
 	}
 	if len(kept) >= maxAcknowledgements {
 		return refuse(pb.Code_CODE_REFUSED, catalog.TooManyAcknowledgements.With(len(kept)))
@@ -57,4 +56,10 @@ func (d *Database) acknowledgementRemove(c *pb.Command, problem string) *pb.Resu
 	d.s.Acknowledgements = slices.Delete(d.s.Acknowledgements, i, i+1)
 	d.event(c, d.s.Cluster.Name, catalog.ProblemReopened.With(problem))
 	return ok()
+}
+
+// AcknowledgementCounts reports whether an acknowledgement is in force. One with a date in the future is not, since it could hide a
+// problem for years.
+func AcknowledgementCounts(a *pb.Acknowledgement, nowMS int64) bool {
+	return !inFuture(a.AtMs, nowMS) && nowMS < a.AtMs+a.ForMs
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/internal/evidence"
 	"quorate/cluster/internal/promise"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
@@ -46,7 +46,7 @@ func AddVerdict(status *apipb.StatusResponse, s *pb.State, now time.Time) {
 		status.Promises = append(status.Promises, info)
 	}
 	for _, a := range s.Acknowledgements {
-		if evidence.InForce(a, now.UnixMilli()) {
+		if cluster.AcknowledgementCounts(a, now.UnixMilli()) {
 			info := &apipb.AcknowledgementInfo{Problem: a.Problem, Why: a.Why, By: a.By, UntilMs: a.AtMs + a.ForMs}
 			status.Acknowledgements = append(status.Acknowledgements, info)
 		}

@@ -126,6 +126,7 @@ func TestEachFaultBreaksItsPromise(t *testing.T) {
 		{"notifications", broken, "550", func(o objects) {
 			o.s.Notify = map[string]*pb.NotifyTarget{"ops": {Name: "ops", Progress: &pb.NotifyProgress{Failing: "550"}}}
 		}},
+		{"notifications", unconfirmed, "notify test ops", func(o objects) { o.s.Notify = map[string]*pb.NotifyTarget{"ops": {Name: "ops"}} }},
 		{"certificates", broken, "2027-03-08", func(o objects) { o.found.Certificates = []*pb.CertificateCheck{{UntilMs: inAWeek}} }},
 		{"certificates", broken, "of script", func(o objects) {
 			o.s.Cluster.Trust.Administrators = []*pb.Administrator{{User: "script", UntilMs: inAWeek}}

@@ -30,6 +30,8 @@ var lifecycles = map[string]lifecycle{
 	"group":               {"GroupCreate", "GroupSet", "VmRemove"},
 	"resource":            {"ResourceSet", "ResourceSet", "ResourceRemove"},
 	"rule":                {"RuleSet", "RuleSet", "RuleRemove"},
+	"acknowledgement":     {"ProblemAcknowledge", "ProblemAcknowledge", "ProblemUnacknowledge"},
+	"syslog server":       {"SyslogSet", "SyslogSet", "SyslogRemove"},
 	"quota":               {"QuotaSet", "QuotaSet", "QuotaRemove"},
 	"peer":                {"PeerEnroll,PeerAdd", "PeerSet,PeerMove", "PeerRemove"},
 	"replica":             {"ReplicaEnable", "ReplicaEnable", "ReplicaDisable"},

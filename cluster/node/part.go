@@ -191,7 +191,8 @@ func (m *part) start(fresh bool) error {
 	m.wg.Go(func() { m.n.quotas.Sweep(m.admin) })
 	m.wg.Go(func() { m.admin.EraseFormerWitnesses(func() bool { return m.leaderStatus().IsLeader }) })
 	m.wg.Go(func() { m.n.signIn.Run(m.admin) })
-	m.wg.Go(func() { checker.Run(m.admin, checker.Options{Leads: func() bool { return m.leaderStatus().IsLeader }}) })
+	checks := checker.Options{Leads: func() bool { return m.leaderStatus().IsLeader }, RecordHealth: m.n.record.Health}
+	m.wg.Go(func() { checker.Run(m.admin, checks) })
 	m.wg.Go(func() { protect.EndTrials(m.ctx, m.admin) })
 	m.wg.Go(func() { protect.VerifyOnSchedule(m.ctx, m.admin) })
 	m.wg.Go(func() { protect.IdentifyTargets(m.ctx, m.admin, func() bool { return m.leaderStatus().IsLeader }) })

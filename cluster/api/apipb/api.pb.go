@@ -30,6 +30,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Effect says what a call does to the cluster.
+type Effect int32
+
+const (
+	Effect_EFFECT_UNSPECIFIED Effect = 0 // it may change something
+	Effect_READS              Effect = 1 // it only reads
+	Effect_STEP               Effect = 2 // it is a step of an operation that another call records
+	Effect_SIGN_IN            Effect = 3 // it is recorded as a sign-in, without the typed name, which may be a password
+)
+
+// Enum value maps for Effect.
+var (
+	Effect_name = map[int32]string{
+		0: "EFFECT_UNSPECIFIED",
+		1: "READS",
+		2: "STEP",
+		3: "SIGN_IN",
+	}
+	Effect_value = map[string]int32{
+		"EFFECT_UNSPECIFIED": 0,
+		"READS":              1,
+		"STEP":               2,
+		"SIGN_IN":            3,
+	}
+)
+
+func (x Effect) Enum() *Effect {
+	p := new(Effect)
+	*p = x
+	return p
+}
+
+func (x Effect) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Effect) Descriptor() protoreflect.EnumDescriptor {
+	return file_cluster_api_apipb_api_proto_enumTypes[0].Descriptor()
+}
+
+func (Effect) Type() protoreflect.EnumType {
+	return &file_cluster_api_apipb_api_proto_enumTypes[0]
+}
+
+func (x Effect) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Effect.Descriptor instead.
+func (Effect) EnumDescriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{0}
+}
+
 // ObjectInfo names something in the cluster.
 type ObjectInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -85,7 +138,7 @@ func (x *ObjectInfo) GetName() string {
 
 type NeedsShowRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // vm, volume, disk, portal, network, target, peer or directory
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // vm, volume, disk, portal, image, network, target, point, peer, directory or node
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -299,6 +352,594 @@ func (x *DiskRemoveResponse) GetId() string {
 	return ""
 }
 
+type VmDiskMoveRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Disk          string                 `protobuf:"bytes,2,opt,name=disk,proto3" json:"disk,omitempty"`
+	To            string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	Bandwidth     uint64                 `protobuf:"varint,4,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"` // bytes per second; 0: no limit
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VmDiskMoveRequest) Reset() {
+	*x = VmDiskMoveRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VmDiskMoveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VmDiskMoveRequest) ProtoMessage() {}
+
+func (x *VmDiskMoveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VmDiskMoveRequest.ProtoReflect.Descriptor instead.
+func (*VmDiskMoveRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *VmDiskMoveRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *VmDiskMoveRequest) GetDisk() string {
+	if x != nil {
+		return x.Disk
+	}
+	return ""
+}
+
+func (x *VmDiskMoveRequest) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *VmDiskMoveRequest) GetBandwidth() uint64 {
+	if x != nil {
+		return x.Bandwidth
+	}
+	return 0
+}
+
+type CsvDrainRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	Bandwidth     uint64                 `protobuf:"varint,3,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"` // bytes per second; 0: no limit
+	Check         bool                   `protobuf:"varint,4,opt,name=check,proto3" json:"check,omitempty"`         // only send the plan, and change nothing
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CsvDrainRequest) Reset() {
+	*x = CsvDrainRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CsvDrainRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CsvDrainRequest) ProtoMessage() {}
+
+func (x *CsvDrainRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CsvDrainRequest.ProtoReflect.Descriptor instead.
+func (*CsvDrainRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *CsvDrainRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *CsvDrainRequest) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *CsvDrainRequest) GetBandwidth() uint64 {
+	if x != nil {
+		return x.Bandwidth
+	}
+	return 0
+}
+
+func (x *CsvDrainRequest) GetCheck() bool {
+	if x != nil {
+		return x.Check
+	}
+	return false
+}
+
+type PeerMoveRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	Bandwidth     uint64                 `protobuf:"varint,3,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`                              // bytes per second; 0: no limit
+	WithoutPoints bool                   `protobuf:"varint,4,opt,name=without_points,json=withoutPoints,proto3" json:"without_points,omitempty"` // copy nothing, as after the loss of the volume: the peer sends each VM again
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerMoveRequest) Reset() {
+	*x = PeerMoveRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerMoveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerMoveRequest) ProtoMessage() {}
+
+func (x *PeerMoveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerMoveRequest.ProtoReflect.Descriptor instead.
+func (*PeerMoveRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *PeerMoveRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PeerMoveRequest) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *PeerMoveRequest) GetBandwidth() uint64 {
+	if x != nil {
+		return x.Bandwidth
+	}
+	return 0
+}
+
+func (x *PeerMoveRequest) GetWithoutPoints() bool {
+	if x != nil {
+		return x.WithoutPoints
+	}
+	return false
+}
+
+type VolumeDrainUpdate struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	Task          uint64                 `protobuf:"varint,3,opt,name=task,proto3" json:"task,omitempty"`     // 0: the drain has not begun
+	Items         []*VolumeDrainItem     `protobuf:"bytes,4,rep,name=items,proto3" json:"items,omitempty"`    // those whose state has changed; in the last update, all
+	Copied        int64                  `protobuf:"varint,5,opt,name=copied,proto3" json:"copied,omitempty"` // bytes
+	Total         int64                  `protobuf:"varint,6,opt,name=total,proto3" json:"total,omitempty"`
+	Done          bool                   `protobuf:"varint,7,opt,name=done,proto3" json:"done,omitempty"` // set in the last update
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeDrainUpdate) Reset() {
+	*x = VolumeDrainUpdate{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeDrainUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeDrainUpdate) ProtoMessage() {}
+
+func (x *VolumeDrainUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeDrainUpdate.ProtoReflect.Descriptor instead.
+func (*VolumeDrainUpdate) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *VolumeDrainUpdate) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *VolumeDrainUpdate) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *VolumeDrainUpdate) GetTask() uint64 {
+	if x != nil {
+		return x.Task
+	}
+	return 0
+}
+
+func (x *VolumeDrainUpdate) GetItems() []*VolumeDrainItem {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+func (x *VolumeDrainUpdate) GetCopied() int64 {
+	if x != nil {
+		return x.Copied
+	}
+	return 0
+}
+
+func (x *VolumeDrainUpdate) GetTotal() int64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *VolumeDrainUpdate) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
+type VolumeDrainItem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // vm, template, disk, image, trash, replicas, group or file
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Bytes         int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`   // waiting, moving, moved or stays
+	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"` // why it stays
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeDrainItem) Reset() {
+	*x = VolumeDrainItem{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeDrainItem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeDrainItem) ProtoMessage() {}
+
+func (x *VolumeDrainItem) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeDrainItem.ProtoReflect.Descriptor instead.
+func (*VolumeDrainItem) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *VolumeDrainItem) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *VolumeDrainItem) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *VolumeDrainItem) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *VolumeDrainItem) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *VolumeDrainItem) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *VolumeDrainItem) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
+}
+
+type VmUseCopyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Copy          string                 `protobuf:"bytes,3,opt,name=copy,proto3" json:"copy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VmUseCopyRequest) Reset() {
+	*x = VmUseCopyRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VmUseCopyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VmUseCopyRequest) ProtoMessage() {}
+
+func (x *VmUseCopyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VmUseCopyRequest.ProtoReflect.Descriptor instead.
+func (*VmUseCopyRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *VmUseCopyRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *VmUseCopyRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *VmUseCopyRequest) GetCopy() string {
+	if x != nil {
+		return x.Copy
+	}
+	return ""
+}
+
+type VmUseCopyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VmUseCopyResponse) Reset() {
+	*x = VmUseCopyResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VmUseCopyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VmUseCopyResponse) ProtoMessage() {}
+
+func (x *VmUseCopyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VmUseCopyResponse.ProtoReflect.Descriptor instead.
+func (*VmUseCopyResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{11}
+}
+
+type CheckpointRenameRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Checkpoint    string                 `protobuf:"bytes,2,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	NewName       string                 `protobuf:"bytes,3,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckpointRenameRequest) Reset() {
+	*x = CheckpointRenameRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckpointRenameRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckpointRenameRequest) ProtoMessage() {}
+
+func (x *CheckpointRenameRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckpointRenameRequest.ProtoReflect.Descriptor instead.
+func (*CheckpointRenameRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *CheckpointRenameRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CheckpointRenameRequest) GetCheckpoint() string {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return ""
+}
+
+func (x *CheckpointRenameRequest) GetNewName() string {
+	if x != nil {
+		return x.NewName
+	}
+	return ""
+}
+
+type CheckpointRenameResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Checkpoint    string                 `protobuf:"bytes,1,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"` // its previous name
+	NewName       string                 `protobuf:"bytes,2,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckpointRenameResponse) Reset() {
+	*x = CheckpointRenameResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckpointRenameResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckpointRenameResponse) ProtoMessage() {}
+
+func (x *CheckpointRenameResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckpointRenameResponse.ProtoReflect.Descriptor instead.
+func (*CheckpointRenameResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *CheckpointRenameResponse) GetCheckpoint() string {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return ""
+}
+
+func (x *CheckpointRenameResponse) GetNewName() string {
+	if x != nil {
+		return x.NewName
+	}
+	return ""
+}
+
 type SanLogoutRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Portal        string                 `protobuf:"bytes,1,opt,name=portal,proto3" json:"portal,omitempty"`
@@ -308,7 +949,7 @@ type SanLogoutRequest struct {
 
 func (x *SanLogoutRequest) Reset() {
 	*x = SanLogoutRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[5]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -320,7 +961,7 @@ func (x *SanLogoutRequest) String() string {
 func (*SanLogoutRequest) ProtoMessage() {}
 
 func (x *SanLogoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[5]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -333,7 +974,7 @@ func (x *SanLogoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanLogoutRequest.ProtoReflect.Descriptor instead.
 func (*SanLogoutRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{5}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SanLogoutRequest) GetPortal() string {
@@ -347,14 +988,14 @@ type SanLogoutResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Portal        string                 `protobuf:"bytes,1,opt,name=portal,proto3" json:"portal,omitempty"`                           // as host:port
 	Targets       []string               `protobuf:"bytes,2,rep,name=targets,proto3" json:"targets,omitempty"`                         // those to which this node was logged in there
-	OtherNodes    []string               `protobuf:"bytes,3,rep,name=other_nodes,json=otherNodes,proto3" json:"other_nodes,omitempty"` // they keep their own logins
+	OtherNodes    []string               `protobuf:"bytes,3,rep,name=other_nodes,json=otherNodes,proto3" json:"other_nodes,omitempty"` // they did not respond, and keep their own logins
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SanLogoutResponse) Reset() {
 	*x = SanLogoutResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[6]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -366,7 +1007,7 @@ func (x *SanLogoutResponse) String() string {
 func (*SanLogoutResponse) ProtoMessage() {}
 
 func (x *SanLogoutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[6]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -379,7 +1020,7 @@ func (x *SanLogoutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanLogoutResponse.ProtoReflect.Descriptor instead.
 func (*SanLogoutResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{6}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SanLogoutResponse) GetPortal() string {
@@ -414,7 +1055,7 @@ type ProblemAcknowledgeRequest struct {
 
 func (x *ProblemAcknowledgeRequest) Reset() {
 	*x = ProblemAcknowledgeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[7]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -426,7 +1067,7 @@ func (x *ProblemAcknowledgeRequest) String() string {
 func (*ProblemAcknowledgeRequest) ProtoMessage() {}
 
 func (x *ProblemAcknowledgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[7]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -439,7 +1080,7 @@ func (x *ProblemAcknowledgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemAcknowledgeRequest.ProtoReflect.Descriptor instead.
 func (*ProblemAcknowledgeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{7}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ProblemAcknowledgeRequest) GetProblem() string {
@@ -472,7 +1113,7 @@ type ProblemUnacknowledgeRequest struct {
 
 func (x *ProblemUnacknowledgeRequest) Reset() {
 	*x = ProblemUnacknowledgeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[8]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -484,7 +1125,7 @@ func (x *ProblemUnacknowledgeRequest) String() string {
 func (*ProblemUnacknowledgeRequest) ProtoMessage() {}
 
 func (x *ProblemUnacknowledgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[8]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -497,7 +1138,7 @@ func (x *ProblemUnacknowledgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemUnacknowledgeRequest.ProtoReflect.Descriptor instead.
 func (*ProblemUnacknowledgeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{8}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ProblemUnacknowledgeRequest) GetProblem() string {
@@ -515,7 +1156,7 @@ type ProblemUnacknowledgeResponse struct {
 
 func (x *ProblemUnacknowledgeResponse) Reset() {
 	*x = ProblemUnacknowledgeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[9]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -527,7 +1168,7 @@ func (x *ProblemUnacknowledgeResponse) String() string {
 func (*ProblemUnacknowledgeResponse) ProtoMessage() {}
 
 func (x *ProblemUnacknowledgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[9]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -540,7 +1181,1088 @@ func (x *ProblemUnacknowledgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemUnacknowledgeResponse.ProtoReflect.Descriptor instead.
 func (*ProblemUnacknowledgeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{9}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{18}
+}
+
+// RecordEntry is a call, a sign-in, a sign-out or an event. Entries are ordered by incarnation, event, step and origin.
+type RecordEntry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Origin        uint64                 `protobuf:"fixed64,1,opt,name=origin,proto3" json:"origin,omitempty"`          // the run of clusterd that made the entry; for an event, the incarnation
+	Sequence      uint64                 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`       // counts the entries of the origin; for an event, its ID
+	Incarnation   uint64                 `protobuf:"varint,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // grows when quorum is forced
+	Event         uint64                 `protobuf:"varint,4,opt,name=event,proto3" json:"event,omitempty"`             // the ID of the event, or of the latest one before the entry
+	Step          uint64                 `protobuf:"varint,5,opt,name=step,proto3" json:"step,omitempty"`               // counts the entries since that event
+	AtMs          int64                  `protobuf:"varint,6,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`   // by the clock of the node
+	Type          string                 `protobuf:"bytes,7,opt,name=type,proto3" json:"type,omitempty"`                // call, sign-in, sign-out or event
+	Action        string                 `protobuf:"bytes,8,opt,name=action,proto3" json:"action,omitempty"`            // the name of the call, the method of the sign-in, or the kind of the event
+	User          string                 `protobuf:"bytes,9,opt,name=user,proto3" json:"user,omitempty"`                // empty for an automatic action, and for a sign-in with an unknown name
+	Via           string                 `protobuf:"bytes,10,opt,name=via,proto3" json:"via,omitempty"`                 // socket, console or api; empty for an event
+	Address       string                 `protobuf:"bytes,11,opt,name=address,proto3" json:"address,omitempty"`         // the IP address of the client or browser
+	Node          string                 `protobuf:"bytes,12,opt,name=node,proto3" json:"node,omitempty"`               // the node that served the request
+	Objects       []*ObjectInfo          `protobuf:"bytes,13,rep,name=objects,proto3" json:"objects,omitempty"`         // what the request or the event names
+	Arguments     string                 `protobuf:"bytes,14,opt,name=arguments,proto3" json:"arguments,omitempty"`     // the request as a JSON object, without secrets and binary data, and with long values shortened
+	Outcome       string                 `protobuf:"bytes,15,opt,name=outcome,proto3" json:"outcome,omitempty"`         // ok, refused or failed; started, if a second entry follows at the end; of an event: its level
+	Text          string                 `protobuf:"bytes,16,opt,name=text,proto3" json:"text,omitempty"`               // the error, or the text of the event
+	CodedText     *messagepb.Message     `protobuf:"bytes,17,opt,name=coded_text,json=codedText,proto3" json:"coded_text,omitempty"`
+	Subject       string                 `protobuf:"bytes,18,opt,name=subject,proto3" json:"subject,omitempty"`   // of an event
+	Uuid          string                 `protobuf:"bytes,19,opt,name=uuid,proto3" json:"uuid,omitempty"`         // of the VM that an event adds or removes
+	Position      string                 `protobuf:"bytes,20,opt,name=position,proto3" json:"position,omitempty"` // for RecordSearchRequest.after
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordEntry) Reset() {
+	*x = RecordEntry{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordEntry) ProtoMessage() {}
+
+func (x *RecordEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordEntry.ProtoReflect.Descriptor instead.
+func (*RecordEntry) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *RecordEntry) GetOrigin() uint64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
+}
+
+func (x *RecordEntry) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *RecordEntry) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *RecordEntry) GetEvent() uint64 {
+	if x != nil {
+		return x.Event
+	}
+	return 0
+}
+
+func (x *RecordEntry) GetStep() uint64 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *RecordEntry) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *RecordEntry) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *RecordEntry) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *RecordEntry) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *RecordEntry) GetVia() string {
+	if x != nil {
+		return x.Via
+	}
+	return ""
+}
+
+func (x *RecordEntry) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *RecordEntry) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *RecordEntry) GetObjects() []*ObjectInfo {
+	if x != nil {
+		return x.Objects
+	}
+	return nil
+}
+
+func (x *RecordEntry) GetArguments() string {
+	if x != nil {
+		return x.Arguments
+	}
+	return ""
+}
+
+func (x *RecordEntry) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *RecordEntry) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *RecordEntry) GetCodedText() *messagepb.Message {
+	if x != nil {
+		return x.CodedText
+	}
+	return nil
+}
+
+func (x *RecordEntry) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *RecordEntry) GetUuid() string {
+	if x != nil {
+		return x.Uuid
+	}
+	return ""
+}
+
+func (x *RecordEntry) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
+type RecordSearchRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Object        string                 `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"` // the name of a VM, node, volume, user or other object, in any letter case
+	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`     // root stands for root on any node
+	SinceMs       int64                  `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	UntilMs       int64                  `protobuf:"varint,4,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // exclusive; 0: no limit
+	Type          string                 `protobuf:"bytes,5,opt,name=type,proto3" json:"type,omitempty"`                       // as in RecordEntry
+	NewestFirst   bool                   `protobuf:"varint,6,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
+	Limit         uint32                 `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"` // 0: all
+	After         string                 `protobuf:"bytes,8,opt,name=after,proto3" json:"after,omitempty"`  // continue after the entry with this position
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordSearchRequest) Reset() {
+	*x = RecordSearchRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordSearchRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordSearchRequest) ProtoMessage() {}
+
+func (x *RecordSearchRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordSearchRequest.ProtoReflect.Descriptor instead.
+func (*RecordSearchRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *RecordSearchRequest) GetObject() string {
+	if x != nil {
+		return x.Object
+	}
+	return ""
+}
+
+func (x *RecordSearchRequest) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *RecordSearchRequest) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *RecordSearchRequest) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
+func (x *RecordSearchRequest) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *RecordSearchRequest) GetNewestFirst() bool {
+	if x != nil {
+		return x.NewestFirst
+	}
+	return false
+}
+
+func (x *RecordSearchRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *RecordSearchRequest) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+type RecordShowRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordShowRequest) Reset() {
+	*x = RecordShowRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordShowRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordShowRequest) ProtoMessage() {}
+
+func (x *RecordShowRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordShowRequest.ProtoReflect.Descriptor instead.
+func (*RecordShowRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{21}
+}
+
+type RecordInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	KeepDays      uint32                 `protobuf:"varint,1,opt,name=keep_days,json=keepDays,proto3" json:"keep_days,omitempty"`
+	MaxSize       int64                  `protobuf:"varint,2,opt,name=max_size,json=maxSize,proto3" json:"max_size,omitempty"` // on each node
+	Syslog        *SyslogInfo            `protobuf:"bytes,3,opt,name=syslog,proto3" json:"syslog,omitempty"`
+	Nodes         []*RecordOnNode        `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordInfo) Reset() {
+	*x = RecordInfo{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordInfo) ProtoMessage() {}
+
+func (x *RecordInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordInfo.ProtoReflect.Descriptor instead.
+func (*RecordInfo) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *RecordInfo) GetKeepDays() uint32 {
+	if x != nil {
+		return x.KeepDays
+	}
+	return 0
+}
+
+func (x *RecordInfo) GetMaxSize() int64 {
+	if x != nil {
+		return x.MaxSize
+	}
+	return 0
+}
+
+func (x *RecordInfo) GetSyslog() *SyslogInfo {
+	if x != nil {
+		return x.Syslog
+	}
+	return nil
+}
+
+func (x *RecordInfo) GetNodes() []*RecordOnNode {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+// RecordOnNode is a node's copy of the record.
+type RecordOnNode struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Entries       uint64                 `protobuf:"varint,2,opt,name=entries,proto3" json:"entries,omitempty"`
+	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	OldestMs      int64                  `protobuf:"varint,4,opt,name=oldest_ms,json=oldestMs,proto3" json:"oldest_ms,omitempty"`
+	Fault         string                 `protobuf:"bytes,5,opt,name=fault,proto3" json:"fault,omitempty"`                                // why the node does not write its copy, or did not respond
+	Unsent        uint64                 `protobuf:"varint,6,opt,name=unsent,proto3" json:"unsent,omitempty"`                             // entries that the syslog server has yet to get
+	SyslogFault   string                 `protobuf:"bytes,7,opt,name=syslog_fault,json=syslogFault,proto3" json:"syslog_fault,omitempty"` // why it does not get them
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordOnNode) Reset() {
+	*x = RecordOnNode{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordOnNode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordOnNode) ProtoMessage() {}
+
+func (x *RecordOnNode) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordOnNode.ProtoReflect.Descriptor instead.
+func (*RecordOnNode) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *RecordOnNode) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *RecordOnNode) GetEntries() uint64 {
+	if x != nil {
+		return x.Entries
+	}
+	return 0
+}
+
+func (x *RecordOnNode) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *RecordOnNode) GetOldestMs() int64 {
+	if x != nil {
+		return x.OldestMs
+	}
+	return 0
+}
+
+func (x *RecordOnNode) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
+func (x *RecordOnNode) GetUnsent() uint64 {
+	if x != nil {
+		return x.Unsent
+	}
+	return 0
+}
+
+func (x *RecordOnNode) GetSyslogFault() string {
+	if x != nil {
+		return x.SyslogFault
+	}
+	return ""
+}
+
+type RecordSetRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	KeepDays      *int64                 `protobuf:"varint,1,opt,name=keep_days,json=keepDays,proto3,oneof" json:"keep_days,omitempty"`
+	MaxSize       *int64                 `protobuf:"varint,2,opt,name=max_size,json=maxSize,proto3,oneof" json:"max_size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordSetRequest) Reset() {
+	*x = RecordSetRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordSetRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordSetRequest) ProtoMessage() {}
+
+func (x *RecordSetRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordSetRequest.ProtoReflect.Descriptor instead.
+func (*RecordSetRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *RecordSetRequest) GetKeepDays() int64 {
+	if x != nil && x.KeepDays != nil {
+		return *x.KeepDays
+	}
+	return 0
+}
+
+func (x *RecordSetRequest) GetMaxSize() int64 {
+	if x != nil && x.MaxSize != nil {
+		return *x.MaxSize
+	}
+	return 0
+}
+
+// SyslogInfo is the server that gets the entries over TLS.
+type SyslogInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Server        string                 `protobuf:"bytes,1,opt,name=server,proto3" json:"server,omitempty"`           // host:port
+	Ca            string                 `protobuf:"bytes,2,opt,name=ca,proto3" json:"ca,omitempty"`                   // the subjects of the CAs that verify the server; empty: the fingerprint, or the CAs of the system
+	Fingerprint   string                 `protobuf:"bytes,3,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"` // of the server's certificate
+	Client        string                 `protobuf:"bytes,4,opt,name=client,proto3" json:"client,omitempty"`           // the subject of the client certificate; empty: none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyslogInfo) Reset() {
+	*x = SyslogInfo{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyslogInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyslogInfo) ProtoMessage() {}
+
+func (x *SyslogInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyslogInfo.ProtoReflect.Descriptor instead.
+func (*SyslogInfo) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *SyslogInfo) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *SyslogInfo) GetCa() string {
+	if x != nil {
+		return x.Ca
+	}
+	return ""
+}
+
+func (x *SyslogInfo) GetFingerprint() string {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return ""
+}
+
+func (x *SyslogInfo) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+// Fields that are not set keep their values. A CA replaces a fingerprint, and a fingerprint a CA.
+type SyslogSetRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Server        string                 `protobuf:"bytes,1,opt,name=server,proto3" json:"server,omitempty"`                 // host, or host:port; the default port is 6514
+	Ca            *string                `protobuf:"bytes,2,opt,name=ca,proto3,oneof" json:"ca,omitempty"`                   // certificates in PEM; empty: those of the system
+	Fingerprint   *string                `protobuf:"bytes,3,opt,name=fingerprint,proto3,oneof" json:"fingerprint,omitempty"` // SHA-256 or SHA-1; empty: none
+	Certificate   *string                `protobuf:"bytes,4,opt,name=certificate,proto3,oneof" json:"certificate,omitempty"` // the client certificate in PEM; empty: none
+	Key           string                 `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`                       // its private key in PEM
+	Force         bool                   `protobuf:"varint,6,opt,name=force,proto3" json:"force,omitempty"`                  // do not send a test message first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyslogSetRequest) Reset() {
+	*x = SyslogSetRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyslogSetRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyslogSetRequest) ProtoMessage() {}
+
+func (x *SyslogSetRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyslogSetRequest.ProtoReflect.Descriptor instead.
+func (*SyslogSetRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *SyslogSetRequest) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *SyslogSetRequest) GetCa() string {
+	if x != nil && x.Ca != nil {
+		return *x.Ca
+	}
+	return ""
+}
+
+func (x *SyslogSetRequest) GetFingerprint() string {
+	if x != nil && x.Fingerprint != nil {
+		return *x.Fingerprint
+	}
+	return ""
+}
+
+func (x *SyslogSetRequest) GetCertificate() string {
+	if x != nil && x.Certificate != nil {
+		return *x.Certificate
+	}
+	return ""
+}
+
+func (x *SyslogSetRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *SyslogSetRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+type SyslogTestRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyslogTestRequest) Reset() {
+	*x = SyslogTestRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyslogTestRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyslogTestRequest) ProtoMessage() {}
+
+func (x *SyslogTestRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyslogTestRequest.ProtoReflect.Descriptor instead.
+func (*SyslogTestRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{27}
+}
+
+type SyslogTestResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Results       []*SyslogTestResult    `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyslogTestResponse) Reset() {
+	*x = SyslogTestResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyslogTestResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyslogTestResponse) ProtoMessage() {}
+
+func (x *SyslogTestResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyslogTestResponse.ProtoReflect.Descriptor instead.
+func (*SyslogTestResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *SyslogTestResponse) GetResults() []*SyslogTestResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+type SyslogTestResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"` // empty: the server has read the message
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyslogTestResult) Reset() {
+	*x = SyslogTestResult{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyslogTestResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyslogTestResult) ProtoMessage() {}
+
+func (x *SyslogTestResult) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyslogTestResult.ProtoReflect.Descriptor instead.
+func (*SyslogTestResult) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *SyslogTestResult) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *SyslogTestResult) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+type SyslogRemoveRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyslogRemoveRequest) Reset() {
+	*x = SyslogRemoveRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyslogRemoveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyslogRemoveRequest) ProtoMessage() {}
+
+func (x *SyslogRemoveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyslogRemoveRequest.ProtoReflect.Descriptor instead.
+func (*SyslogRemoveRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{30}
+}
+
+// RecordRanges lists entries of one origin.
+type RecordRanges struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Origin        uint64                 `protobuf:"fixed64,1,opt,name=origin,proto3" json:"origin,omitempty"`
+	Bounds        []uint64               `protobuf:"varint,2,rep,packed,name=bounds,proto3" json:"bounds,omitempty"` // the first and the last sequence number of each range
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordRanges) Reset() {
+	*x = RecordRanges{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordRanges) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordRanges) ProtoMessage() {}
+
+func (x *RecordRanges) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordRanges.ProtoReflect.Descriptor instead.
+func (*RecordRanges) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *RecordRanges) GetOrigin() uint64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
+}
+
+func (x *RecordRanges) GetBounds() []uint64 {
+	if x != nil {
+		return x.Bounds
+	}
+	return nil
+}
+
+type RecordCopyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Run           uint64                 `protobuf:"fixed64,1,opt,name=run,proto3" json:"run,omitempty"` // run and cursor are from the previous response
+	Cursor        uint64                 `protobuf:"varint,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Have          []*RecordRanges        `protobuf:"bytes,3,rep,name=have,proto3" json:"have,omitempty"` // entries that need not be sent
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordCopyRequest) Reset() {
+	*x = RecordCopyRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordCopyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordCopyRequest) ProtoMessage() {}
+
+func (x *RecordCopyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordCopyRequest.ProtoReflect.Descriptor instead.
+func (*RecordCopyRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *RecordCopyRequest) GetRun() uint64 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *RecordCopyRequest) GetCursor() uint64 {
+	if x != nil {
+		return x.Cursor
+	}
+	return 0
+}
+
+func (x *RecordCopyRequest) GetHave() []*RecordRanges {
+	if x != nil {
+		return x.Have
+	}
+	return nil
+}
+
+type RecordCopyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Run           uint64                 `protobuf:"fixed64,1,opt,name=run,proto3" json:"run,omitempty"`
+	Cursor        uint64                 `protobuf:"varint,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Entries       []*RecordEntry         `protobuf:"bytes,3,rep,name=entries,proto3" json:"entries,omitempty"`
+	Ages          []int64                `protobuf:"varint,4,rep,packed,name=ages,proto3" json:"ages,omitempty"` // for each entry, the seconds for which it has been kept
+	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	Sent          []*RecordRanges        `protobuf:"bytes,6,rep,name=sent,proto3" json:"sent,omitempty"`    // entries that the syslog server has got
+	Sends         bool                   `protobuf:"varint,7,opt,name=sends,proto3" json:"sends,omitempty"` // this node sends the entries to the syslog server
+	SyslogFault   string                 `protobuf:"bytes,8,opt,name=syslog_fault,json=syslogFault,proto3" json:"syslog_fault,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordCopyResponse) Reset() {
+	*x = RecordCopyResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordCopyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordCopyResponse) ProtoMessage() {}
+
+func (x *RecordCopyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordCopyResponse.ProtoReflect.Descriptor instead.
+func (*RecordCopyResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *RecordCopyResponse) GetRun() uint64 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *RecordCopyResponse) GetCursor() uint64 {
+	if x != nil {
+		return x.Cursor
+	}
+	return 0
+}
+
+func (x *RecordCopyResponse) GetEntries() []*RecordEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *RecordCopyResponse) GetAges() []int64 {
+	if x != nil {
+		return x.Ages
+	}
+	return nil
+}
+
+func (x *RecordCopyResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *RecordCopyResponse) GetSent() []*RecordRanges {
+	if x != nil {
+		return x.Sent
+	}
+	return nil
+}
+
+func (x *RecordCopyResponse) GetSends() bool {
+	if x != nil {
+		return x.Sends
+	}
+	return false
+}
+
+func (x *RecordCopyResponse) GetSyslogFault() string {
+	if x != nil {
+		return x.SyslogFault
+	}
+	return ""
 }
 
 // QuotaInfo has the limits for all VMs with a tag together, and what they take. A limit of 0 is no limit.
@@ -561,7 +2283,7 @@ type QuotaInfo struct {
 
 func (x *QuotaInfo) Reset() {
 	*x = QuotaInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[10]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -573,7 +2295,7 @@ func (x *QuotaInfo) String() string {
 func (*QuotaInfo) ProtoMessage() {}
 
 func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[10]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -586,7 +2308,7 @@ func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaInfo.ProtoReflect.Descriptor instead.
 func (*QuotaInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{10}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *QuotaInfo) GetTag() string {
@@ -660,7 +2382,7 @@ type QuotaListRequest struct {
 
 func (x *QuotaListRequest) Reset() {
 	*x = QuotaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[11]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +2394,7 @@ func (x *QuotaListRequest) String() string {
 func (*QuotaListRequest) ProtoMessage() {}
 
 func (x *QuotaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[11]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +2407,7 @@ func (x *QuotaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaListRequest.ProtoReflect.Descriptor instead.
 func (*QuotaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{11}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{35}
 }
 
 type QuotaListResponse struct {
@@ -697,7 +2419,7 @@ type QuotaListResponse struct {
 
 func (x *QuotaListResponse) Reset() {
 	*x = QuotaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[12]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -709,7 +2431,7 @@ func (x *QuotaListResponse) String() string {
 func (*QuotaListResponse) ProtoMessage() {}
 
 func (x *QuotaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[12]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -722,7 +2444,7 @@ func (x *QuotaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaListResponse.ProtoReflect.Descriptor instead.
 func (*QuotaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{12}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *QuotaListResponse) GetQuotas() []*QuotaInfo {
@@ -746,7 +2468,7 @@ type QuotaSetRequest struct {
 
 func (x *QuotaSetRequest) Reset() {
 	*x = QuotaSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[13]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +2480,7 @@ func (x *QuotaSetRequest) String() string {
 func (*QuotaSetRequest) ProtoMessage() {}
 
 func (x *QuotaSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[13]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +2493,7 @@ func (x *QuotaSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaSetRequest.ProtoReflect.Descriptor instead.
 func (*QuotaSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{13}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *QuotaSetRequest) GetTag() string {
@@ -818,7 +2540,7 @@ type QuotaRemoveRequest struct {
 
 func (x *QuotaRemoveRequest) Reset() {
 	*x = QuotaRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[14]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +2552,7 @@ func (x *QuotaRemoveRequest) String() string {
 func (*QuotaRemoveRequest) ProtoMessage() {}
 
 func (x *QuotaRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[14]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +2565,7 @@ func (x *QuotaRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaRemoveRequest.ProtoReflect.Descriptor instead.
 func (*QuotaRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{14}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *QuotaRemoveRequest) GetTag() string {
@@ -861,7 +2583,7 @@ type QuotaRemoveResponse struct {
 
 func (x *QuotaRemoveResponse) Reset() {
 	*x = QuotaRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[15]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -873,7 +2595,7 @@ func (x *QuotaRemoveResponse) String() string {
 func (*QuotaRemoveResponse) ProtoMessage() {}
 
 func (x *QuotaRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[15]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -886,7 +2608,7 @@ func (x *QuotaRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaRemoveResponse.ProtoReflect.Descriptor instead.
 func (*QuotaRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{15}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{39}
 }
 
 // QuorumLost is the detail of an error "unavailable".
@@ -901,7 +2623,7 @@ type QuorumLost struct {
 
 func (x *QuorumLost) Reset() {
 	*x = QuorumLost{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[16]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -913,7 +2635,7 @@ func (x *QuorumLost) String() string {
 func (*QuorumLost) ProtoMessage() {}
 
 func (x *QuorumLost) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[16]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -926,7 +2648,7 @@ func (x *QuorumLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumLost.ProtoReflect.Descriptor instead.
 func (*QuorumLost) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{16}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *QuorumLost) GetHave() int32 {
@@ -959,7 +2681,7 @@ type ChallengeRequest struct {
 
 func (x *ChallengeRequest) Reset() {
 	*x = ChallengeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[17]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -971,7 +2693,7 @@ func (x *ChallengeRequest) String() string {
 func (*ChallengeRequest) ProtoMessage() {}
 
 func (x *ChallengeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[17]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -984,7 +2706,7 @@ func (x *ChallengeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChallengeRequest.ProtoReflect.Descriptor instead.
 func (*ChallengeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{17}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ChallengeRequest) GetCreatorNonce() []byte {
@@ -1008,7 +2730,7 @@ type ChallengeResponse struct {
 
 func (x *ChallengeResponse) Reset() {
 	*x = ChallengeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[18]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1020,7 +2742,7 @@ func (x *ChallengeResponse) String() string {
 func (*ChallengeResponse) ProtoMessage() {}
 
 func (x *ChallengeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[18]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1033,7 +2755,7 @@ func (x *ChallengeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChallengeResponse.ProtoReflect.Descriptor instead.
 func (*ChallengeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{18}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ChallengeResponse) GetName() string {
@@ -1082,7 +2804,7 @@ type OpenRequest struct {
 
 func (x *OpenRequest) Reset() {
 	*x = OpenRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[19]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +2816,7 @@ func (x *OpenRequest) String() string {
 func (*OpenRequest) ProtoMessage() {}
 
 func (x *OpenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[19]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +2829,7 @@ func (x *OpenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRequest.ProtoReflect.Descriptor instead.
 func (*OpenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{19}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *OpenRequest) GetNodeNonce() []byte {
@@ -1140,7 +2862,7 @@ type OpenResponse struct {
 
 func (x *OpenResponse) Reset() {
 	*x = OpenResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[20]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1152,7 +2874,7 @@ func (x *OpenResponse) String() string {
 func (*OpenResponse) ProtoMessage() {}
 
 func (x *OpenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[20]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1165,7 +2887,7 @@ func (x *OpenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenResponse.ProtoReflect.Descriptor instead.
 func (*OpenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{20}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *OpenResponse) GetToken() string {
@@ -1187,7 +2909,7 @@ type Address struct {
 
 func (x *Address) Reset() {
 	*x = Address{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[21]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1199,7 +2921,7 @@ func (x *Address) String() string {
 func (*Address) ProtoMessage() {}
 
 func (x *Address) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[21]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1212,7 +2934,7 @@ func (x *Address) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Address.ProtoReflect.Descriptor instead.
 func (*Address) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{21}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Address) GetNetwork() string {
@@ -1251,7 +2973,7 @@ type DescribeRequest struct {
 
 func (x *DescribeRequest) Reset() {
 	*x = DescribeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[22]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1263,7 +2985,7 @@ func (x *DescribeRequest) String() string {
 func (*DescribeRequest) ProtoMessage() {}
 
 func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[22]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1276,7 +2998,7 @@ func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{22}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{46}
 }
 
 type NodeDescription struct {
@@ -1327,7 +3049,7 @@ type NodeDescription struct {
 
 func (x *NodeDescription) Reset() {
 	*x = NodeDescription{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[23]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +3061,7 @@ func (x *NodeDescription) String() string {
 func (*NodeDescription) ProtoMessage() {}
 
 func (x *NodeDescription) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[23]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +3074,7 @@ func (x *NodeDescription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDescription.ProtoReflect.Descriptor instead.
 func (*NodeDescription) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{23}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *NodeDescription) GetName() string {
@@ -1646,7 +3368,7 @@ type FuseLimits struct {
 
 func (x *FuseLimits) Reset() {
 	*x = FuseLimits{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[24]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1658,7 +3380,7 @@ func (x *FuseLimits) String() string {
 func (*FuseLimits) ProtoMessage() {}
 
 func (x *FuseLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[24]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1671,7 +3393,7 @@ func (x *FuseLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FuseLimits.ProtoReflect.Descriptor instead.
 func (*FuseLimits) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{24}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *FuseLimits) GetDefaultRequestTimeout() uint32 {
@@ -1698,7 +3420,7 @@ type Bridges struct {
 
 func (x *Bridges) Reset() {
 	*x = Bridges{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[25]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +3432,7 @@ func (x *Bridges) String() string {
 func (*Bridges) ProtoMessage() {}
 
 func (x *Bridges) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[25]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +3445,7 @@ func (x *Bridges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bridges.ProtoReflect.Descriptor instead.
 func (*Bridges) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{25}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Bridges) GetBridges() []*Bridge {
@@ -1743,7 +3465,7 @@ type Bridge struct {
 
 func (x *Bridge) Reset() {
 	*x = Bridge{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[26]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1755,7 +3477,7 @@ func (x *Bridge) String() string {
 func (*Bridge) ProtoMessage() {}
 
 func (x *Bridge) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[26]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1768,7 +3490,7 @@ func (x *Bridge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bridge.ProtoReflect.Descriptor instead.
 func (*Bridge) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{26}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Bridge) GetName() string {
@@ -1796,7 +3518,7 @@ type CpuModel struct {
 
 func (x *CpuModel) Reset() {
 	*x = CpuModel{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[27]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1808,7 +3530,7 @@ func (x *CpuModel) String() string {
 func (*CpuModel) ProtoMessage() {}
 
 func (x *CpuModel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[27]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1821,7 +3543,7 @@ func (x *CpuModel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuModel.ProtoReflect.Descriptor instead.
 func (*CpuModel) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{27}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CpuModel) GetName() string {
@@ -1847,7 +3569,7 @@ type EnrollRequest struct {
 
 func (x *EnrollRequest) Reset() {
 	*x = EnrollRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[28]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1859,7 +3581,7 @@ func (x *EnrollRequest) String() string {
 func (*EnrollRequest) ProtoMessage() {}
 
 func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[28]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1872,7 +3594,7 @@ func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollRequest.ProtoReflect.Descriptor instead.
 func (*EnrollRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{28}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *EnrollRequest) GetAddress() string {
@@ -1891,7 +3613,7 @@ type EnrollResponse struct {
 
 func (x *EnrollResponse) Reset() {
 	*x = EnrollResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[29]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1903,7 +3625,7 @@ func (x *EnrollResponse) String() string {
 func (*EnrollResponse) ProtoMessage() {}
 
 func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[29]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1916,7 +3638,7 @@ func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollResponse.ProtoReflect.Descriptor instead.
 func (*EnrollResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{29}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *EnrollResponse) GetLine() string {
@@ -1943,7 +3665,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[30]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1955,7 +3677,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[30]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1968,7 +3690,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{30}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *JoinRequest) GetCaCert() []byte {
@@ -2044,7 +3766,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[31]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +3778,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[31]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2069,7 +3791,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{31}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Peer) GetId() uint64 {
@@ -2094,7 +3816,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[32]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2106,7 +3828,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[32]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2119,7 +3841,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{32}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{56}
 }
 
 type Chap struct {
@@ -2134,7 +3856,7 @@ type Chap struct {
 
 func (x *Chap) Reset() {
 	*x = Chap{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[33]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2146,7 +3868,7 @@ func (x *Chap) String() string {
 func (*Chap) ProtoMessage() {}
 
 func (x *Chap) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[33]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2159,7 +3881,7 @@ func (x *Chap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chap.ProtoReflect.Descriptor instead.
 func (*Chap) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{33}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Chap) GetUser() string {
@@ -2200,7 +3922,7 @@ type SanDiscoverRequest struct {
 
 func (x *SanDiscoverRequest) Reset() {
 	*x = SanDiscoverRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[34]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +3934,7 @@ func (x *SanDiscoverRequest) String() string {
 func (*SanDiscoverRequest) ProtoMessage() {}
 
 func (x *SanDiscoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[34]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +3947,7 @@ func (x *SanDiscoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanDiscoverRequest.ProtoReflect.Descriptor instead.
 func (*SanDiscoverRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{34}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SanDiscoverRequest) GetPortal() string {
@@ -2251,7 +3973,7 @@ type SanDiscoverResponse struct {
 
 func (x *SanDiscoverResponse) Reset() {
 	*x = SanDiscoverResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[35]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +3985,7 @@ func (x *SanDiscoverResponse) String() string {
 func (*SanDiscoverResponse) ProtoMessage() {}
 
 func (x *SanDiscoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[35]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +3998,7 @@ func (x *SanDiscoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanDiscoverResponse.ProtoReflect.Descriptor instead.
 func (*SanDiscoverResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{35}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SanDiscoverResponse) GetTargets() []*SanTarget {
@@ -2300,7 +4022,7 @@ type SanTarget struct {
 
 func (x *SanTarget) Reset() {
 	*x = SanTarget{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[36]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2312,7 +4034,7 @@ func (x *SanTarget) String() string {
 func (*SanTarget) ProtoMessage() {}
 
 func (x *SanTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[36]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2325,7 +4047,7 @@ func (x *SanTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanTarget.ProtoReflect.Descriptor instead.
 func (*SanTarget) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{36}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SanTarget) GetIqn() string {
@@ -2387,7 +4109,7 @@ type Lun struct {
 
 func (x *Lun) Reset() {
 	*x = Lun{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[37]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2399,7 +4121,7 @@ func (x *Lun) String() string {
 func (*Lun) ProtoMessage() {}
 
 func (x *Lun) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[37]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2412,7 +4134,7 @@ func (x *Lun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lun.ProtoReflect.Descriptor instead.
 func (*Lun) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{37}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Lun) GetUrl() string {
@@ -2489,7 +4211,7 @@ type SanLoginRequest struct {
 
 func (x *SanLoginRequest) Reset() {
 	*x = SanLoginRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[38]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2501,7 +4223,7 @@ func (x *SanLoginRequest) String() string {
 func (*SanLoginRequest) ProtoMessage() {}
 
 func (x *SanLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[38]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2514,7 +4236,7 @@ func (x *SanLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanLoginRequest.ProtoReflect.Descriptor instead.
 func (*SanLoginRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{38}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SanLoginRequest) GetPortal() string {
@@ -2547,7 +4269,7 @@ type SanLoginResponse struct {
 
 func (x *SanLoginResponse) Reset() {
 	*x = SanLoginResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[39]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2559,7 +4281,7 @@ func (x *SanLoginResponse) String() string {
 func (*SanLoginResponse) ProtoMessage() {}
 
 func (x *SanLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[39]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2572,7 +4294,7 @@ func (x *SanLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanLoginResponse.ProtoReflect.Descriptor instead.
 func (*SanLoginResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{39}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SanLoginResponse) GetTargets() []*SanTarget {
@@ -2591,7 +4313,7 @@ type SanListRequest struct {
 
 func (x *SanListRequest) Reset() {
 	*x = SanListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[40]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2603,7 +4325,7 @@ func (x *SanListRequest) String() string {
 func (*SanListRequest) ProtoMessage() {}
 
 func (x *SanListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[40]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2616,7 +4338,7 @@ func (x *SanListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanListRequest.ProtoReflect.Descriptor instead.
 func (*SanListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{40}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SanListRequest) GetDevice() string {
@@ -2635,7 +4357,7 @@ type SanListResponse struct {
 
 func (x *SanListResponse) Reset() {
 	*x = SanListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[41]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2647,7 +4369,7 @@ func (x *SanListResponse) String() string {
 func (*SanListResponse) ProtoMessage() {}
 
 func (x *SanListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[41]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2660,7 +4382,7 @@ func (x *SanListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanListResponse.ProtoReflect.Descriptor instead.
 func (*SanListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{41}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SanListResponse) GetTargets() []*SanTarget {
@@ -2687,7 +4409,7 @@ type ProbeLunRequest struct {
 
 func (x *ProbeLunRequest) Reset() {
 	*x = ProbeLunRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[42]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2699,7 +4421,7 @@ func (x *ProbeLunRequest) String() string {
 func (*ProbeLunRequest) ProtoMessage() {}
 
 func (x *ProbeLunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[42]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2712,7 +4434,7 @@ func (x *ProbeLunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeLunRequest.ProtoReflect.Descriptor instead.
 func (*ProbeLunRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{42}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ProbeLunRequest) GetUrl() string {
@@ -2787,7 +4509,7 @@ type ProbeLunResponse struct {
 
 func (x *ProbeLunResponse) Reset() {
 	*x = ProbeLunResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[43]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2799,7 +4521,7 @@ func (x *ProbeLunResponse) String() string {
 func (*ProbeLunResponse) ProtoMessage() {}
 
 func (x *ProbeLunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[43]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2812,7 +4534,7 @@ func (x *ProbeLunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeLunResponse.ProtoReflect.Descriptor instead.
 func (*ProbeLunResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{43}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ProbeLunResponse) GetConflict() bool {
@@ -2930,7 +4652,7 @@ type ProbeShareRequest struct {
 
 func (x *ProbeShareRequest) Reset() {
 	*x = ProbeShareRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[44]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2942,7 +4664,7 @@ func (x *ProbeShareRequest) String() string {
 func (*ProbeShareRequest) ProtoMessage() {}
 
 func (x *ProbeShareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[44]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2955,7 +4677,7 @@ func (x *ProbeShareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeShareRequest.ProtoReflect.Descriptor instead.
 func (*ProbeShareRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{44}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ProbeShareRequest) GetFolder() string {
@@ -2981,7 +4703,7 @@ type ProbeShareResponse struct {
 
 func (x *ProbeShareResponse) Reset() {
 	*x = ProbeShareResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[45]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2993,7 +4715,7 @@ func (x *ProbeShareResponse) String() string {
 func (*ProbeShareResponse) ProtoMessage() {}
 
 func (x *ProbeShareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[45]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3006,7 +4728,7 @@ func (x *ProbeShareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeShareResponse.ProtoReflect.Descriptor instead.
 func (*ProbeShareResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{45}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ProbeShareResponse) GetError() string {
@@ -3025,7 +4747,7 @@ type ProbeUnitRequest struct {
 
 func (x *ProbeUnitRequest) Reset() {
 	*x = ProbeUnitRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[46]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3037,7 +4759,7 @@ func (x *ProbeUnitRequest) String() string {
 func (*ProbeUnitRequest) ProtoMessage() {}
 
 func (x *ProbeUnitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[46]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3050,7 +4772,7 @@ func (x *ProbeUnitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeUnitRequest.ProtoReflect.Descriptor instead.
 func (*ProbeUnitRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{46}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ProbeUnitRequest) GetUnit() string {
@@ -3069,7 +4791,7 @@ type ProbeUnitResponse struct {
 
 func (x *ProbeUnitResponse) Reset() {
 	*x = ProbeUnitResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[47]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3081,7 +4803,7 @@ func (x *ProbeUnitResponse) String() string {
 func (*ProbeUnitResponse) ProtoMessage() {}
 
 func (x *ProbeUnitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[47]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3094,7 +4816,7 @@ func (x *ProbeUnitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeUnitResponse.ProtoReflect.Descriptor instead.
 func (*ProbeUnitResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{47}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ProbeUnitResponse) GetError() string {
@@ -3113,7 +4835,7 @@ type StandingRequest struct {
 
 func (x *StandingRequest) Reset() {
 	*x = StandingRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[48]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3125,7 +4847,7 @@ func (x *StandingRequest) String() string {
 func (*StandingRequest) ProtoMessage() {}
 
 func (x *StandingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[48]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3138,7 +4860,7 @@ func (x *StandingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingRequest.ProtoReflect.Descriptor instead.
 func (*StandingRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{48}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *StandingRequest) GetNode() uint64 {
@@ -3159,7 +4881,7 @@ type StandingResponse struct {
 
 func (x *StandingResponse) Reset() {
 	*x = StandingResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[49]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3171,7 +4893,7 @@ func (x *StandingResponse) String() string {
 func (*StandingResponse) ProtoMessage() {}
 
 func (x *StandingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[49]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3184,7 +4906,7 @@ func (x *StandingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingResponse.ProtoReflect.Descriptor instead.
 func (*StandingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{49}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *StandingResponse) GetRemoved() bool {
@@ -3219,7 +4941,7 @@ type ReachRequest struct {
 
 func (x *ReachRequest) Reset() {
 	*x = ReachRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[50]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +4953,7 @@ func (x *ReachRequest) String() string {
 func (*ReachRequest) ProtoMessage() {}
 
 func (x *ReachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[50]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +4966,7 @@ func (x *ReachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReachRequest.ProtoReflect.Descriptor instead.
 func (*ReachRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{50}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ReachRequest) GetAddresses() []string {
@@ -3277,7 +4999,7 @@ type ReachResponse struct {
 
 func (x *ReachResponse) Reset() {
 	*x = ReachResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[51]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3289,7 +5011,7 @@ func (x *ReachResponse) String() string {
 func (*ReachResponse) ProtoMessage() {}
 
 func (x *ReachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[51]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3302,7 +5024,7 @@ func (x *ReachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReachResponse.ProtoReflect.Descriptor instead.
 func (*ReachResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{51}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ReachResponse) GetResults() []*Reached {
@@ -3328,7 +5050,7 @@ type Reached struct {
 
 func (x *Reached) Reset() {
 	*x = Reached{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[52]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3340,7 +5062,7 @@ func (x *Reached) String() string {
 func (*Reached) ProtoMessage() {}
 
 func (x *Reached) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[52]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3353,7 +5075,7 @@ func (x *Reached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reached.ProtoReflect.Descriptor instead.
 func (*Reached) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{52}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Reached) GetAddress() string {
@@ -3421,7 +5143,7 @@ type SurveyRequest struct {
 
 func (x *SurveyRequest) Reset() {
 	*x = SurveyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[53]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3433,7 +5155,7 @@ func (x *SurveyRequest) String() string {
 func (*SurveyRequest) ProtoMessage() {}
 
 func (x *SurveyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[53]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3446,7 +5168,7 @@ func (x *SurveyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyRequest.ProtoReflect.Descriptor instead.
 func (*SurveyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{53}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SurveyRequest) GetHosts() []string {
@@ -3470,7 +5192,7 @@ type SurveyResponse struct {
 
 func (x *SurveyResponse) Reset() {
 	*x = SurveyResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[54]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3482,7 +5204,7 @@ func (x *SurveyResponse) String() string {
 func (*SurveyResponse) ProtoMessage() {}
 
 func (x *SurveyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[54]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3495,7 +5217,7 @@ func (x *SurveyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyResponse.ProtoReflect.Descriptor instead.
 func (*SurveyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{54}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SurveyResponse) GetTime() *TimeSource {
@@ -3551,7 +5273,7 @@ type QemuBuild struct {
 
 func (x *QemuBuild) Reset() {
 	*x = QemuBuild{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[55]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3563,7 +5285,7 @@ func (x *QemuBuild) String() string {
 func (*QemuBuild) ProtoMessage() {}
 
 func (x *QemuBuild) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[55]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3576,7 +5298,7 @@ func (x *QemuBuild) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QemuBuild.ProtoReflect.Descriptor instead.
 func (*QemuBuild) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{55}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *QemuBuild) GetMissing() []string {
@@ -3605,7 +5327,7 @@ type SurveyedBridge struct {
 
 func (x *SurveyedBridge) Reset() {
 	*x = SurveyedBridge{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[56]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3617,7 +5339,7 @@ func (x *SurveyedBridge) String() string {
 func (*SurveyedBridge) ProtoMessage() {}
 
 func (x *SurveyedBridge) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[56]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3630,7 +5352,7 @@ func (x *SurveyedBridge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyedBridge.ProtoReflect.Descriptor instead.
 func (*SurveyedBridge) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{56}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SurveyedBridge) GetName() string {
@@ -3674,7 +5396,7 @@ type ProbeVlansRequest struct {
 
 func (x *ProbeVlansRequest) Reset() {
 	*x = ProbeVlansRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[57]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3686,7 +5408,7 @@ func (x *ProbeVlansRequest) String() string {
 func (*ProbeVlansRequest) ProtoMessage() {}
 
 func (x *ProbeVlansRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[57]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3699,7 +5421,7 @@ func (x *ProbeVlansRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeVlansRequest.ProtoReflect.Descriptor instead.
 func (*ProbeVlansRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{57}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ProbeVlansRequest) GetSession() string {
@@ -3746,7 +5468,7 @@ type ProbeVlansResponse struct {
 
 func (x *ProbeVlansResponse) Reset() {
 	*x = ProbeVlansResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[58]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3758,7 +5480,7 @@ func (x *ProbeVlansResponse) String() string {
 func (*ProbeVlansResponse) ProtoMessage() {}
 
 func (x *ProbeVlansResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[58]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3771,7 +5493,7 @@ func (x *ProbeVlansResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeVlansResponse.ProtoReflect.Descriptor instead.
 func (*ProbeVlansResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{58}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ProbeVlansResponse) GetInterfaces() []*ProbedInterface {
@@ -3796,7 +5518,7 @@ type ProbedInterface struct {
 
 func (x *ProbedInterface) Reset() {
 	*x = ProbedInterface{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[59]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3808,7 +5530,7 @@ func (x *ProbedInterface) String() string {
 func (*ProbedInterface) ProtoMessage() {}
 
 func (x *ProbedInterface) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[59]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3821,7 +5543,7 @@ func (x *ProbedInterface) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbedInterface.ProtoReflect.Descriptor instead.
 func (*ProbedInterface) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{59}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ProbedInterface) GetName() string {
@@ -3877,7 +5599,7 @@ type ReceivedProbes struct {
 
 func (x *ReceivedProbes) Reset() {
 	*x = ReceivedProbes{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[60]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3889,7 +5611,7 @@ func (x *ReceivedProbes) String() string {
 func (*ReceivedProbes) ProtoMessage() {}
 
 func (x *ReceivedProbes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[60]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3902,7 +5624,7 @@ func (x *ReceivedProbes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceivedProbes.ProtoReflect.Descriptor instead.
 func (*ReceivedProbes) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{60}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ReceivedProbes) GetSender() string {
@@ -3936,7 +5658,7 @@ type TimeSource struct {
 
 func (x *TimeSource) Reset() {
 	*x = TimeSource{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[61]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3948,7 +5670,7 @@ func (x *TimeSource) String() string {
 func (*TimeSource) ProtoMessage() {}
 
 func (x *TimeSource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[61]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3961,7 +5683,7 @@ func (x *TimeSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeSource.ProtoReflect.Descriptor instead.
 func (*TimeSource) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{61}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *TimeSource) GetSynchronised() bool {
@@ -3989,7 +5711,7 @@ type ResolvedHost struct {
 
 func (x *ResolvedHost) Reset() {
 	*x = ResolvedHost{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[62]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4001,7 +5723,7 @@ func (x *ResolvedHost) String() string {
 func (*ResolvedHost) ProtoMessage() {}
 
 func (x *ResolvedHost) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[62]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4014,7 +5736,7 @@ func (x *ResolvedHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedHost.ProtoReflect.Descriptor instead.
 func (*ResolvedHost) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{62}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ResolvedHost) GetHost() string {
@@ -4053,7 +5775,7 @@ type Program struct {
 
 func (x *Program) Reset() {
 	*x = Program{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[63]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4065,7 +5787,7 @@ func (x *Program) String() string {
 func (*Program) ProtoMessage() {}
 
 func (x *Program) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[63]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4078,7 +5800,7 @@ func (x *Program) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Program.ProtoReflect.Descriptor instead.
 func (*Program) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{63}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Program) GetName() string {
@@ -4132,7 +5854,7 @@ type MigrationsRequest struct {
 
 func (x *MigrationsRequest) Reset() {
 	*x = MigrationsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[64]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4144,7 +5866,7 @@ func (x *MigrationsRequest) String() string {
 func (*MigrationsRequest) ProtoMessage() {}
 
 func (x *MigrationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[64]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4157,7 +5879,7 @@ func (x *MigrationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationsRequest.ProtoReflect.Descriptor instead.
 func (*MigrationsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{64}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *MigrationsRequest) GetId() uint64 {
@@ -4176,7 +5898,7 @@ type MigrationsResponse struct {
 
 func (x *MigrationsResponse) Reset() {
 	*x = MigrationsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[65]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4188,7 +5910,7 @@ func (x *MigrationsResponse) String() string {
 func (*MigrationsResponse) ProtoMessage() {}
 
 func (x *MigrationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[65]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4201,7 +5923,7 @@ func (x *MigrationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationsResponse.ProtoReflect.Descriptor instead.
 func (*MigrationsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{65}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *MigrationsResponse) GetMoves() []*MigrationUpdate {
@@ -4221,7 +5943,7 @@ type StorageProgressRequest struct {
 
 func (x *StorageProgressRequest) Reset() {
 	*x = StorageProgressRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[66]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4233,7 +5955,7 @@ func (x *StorageProgressRequest) String() string {
 func (*StorageProgressRequest) ProtoMessage() {}
 
 func (x *StorageProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[66]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4246,7 +5968,7 @@ func (x *StorageProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageProgressRequest.ProtoReflect.Descriptor instead.
 func (*StorageProgressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{66}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *StorageProgressRequest) GetName() string {
@@ -4273,7 +5995,7 @@ type StorageProgressResponse struct {
 
 func (x *StorageProgressResponse) Reset() {
 	*x = StorageProgressResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[67]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4285,7 +6007,7 @@ func (x *StorageProgressResponse) String() string {
 func (*StorageProgressResponse) ProtoMessage() {}
 
 func (x *StorageProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[67]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4298,7 +6020,7 @@ func (x *StorageProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageProgressResponse.ProtoReflect.Descriptor instead.
 func (*StorageProgressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{67}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *StorageProgressResponse) GetCopied() int64 {
@@ -4327,7 +6049,7 @@ type VmMoveStorageRequest struct {
 
 func (x *VmMoveStorageRequest) Reset() {
 	*x = VmMoveStorageRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[68]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4339,7 +6061,7 @@ func (x *VmMoveStorageRequest) String() string {
 func (*VmMoveStorageRequest) ProtoMessage() {}
 
 func (x *VmMoveStorageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[68]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4352,7 +6074,7 @@ func (x *VmMoveStorageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveStorageRequest.ProtoReflect.Descriptor instead.
 func (*VmMoveStorageRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{68}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *VmMoveStorageRequest) GetName() string {
@@ -4385,23 +6107,25 @@ func (x *VmMoveStorageRequest) GetCancel() bool {
 
 // StorageUpdate is the status of a storage move.
 type StorageUpdate struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	From          string                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
-	To            string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
-	Phase         string                 `protobuf:"bytes,4,opt,name=phase,proto3" json:"phase,omitempty"`    // waiting, copying, cleaning, undoing, over
-	Copied        int64                  `protobuf:"varint,5,opt,name=copied,proto3" json:"copied,omitempty"` // bytes
-	Total         int64                  `protobuf:"varint,6,opt,name=total,proto3" json:"total,omitempty"`
-	Done          bool                   `protobuf:"varint,7,opt,name=done,proto3" json:"done,omitempty"`    // set in the last update
-	Moved         bool                   `protobuf:"varint,8,opt,name=moved,proto3" json:"moved,omitempty"`  // the VM is now on the target volume
-	Reason        string                 `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"` // why the move failed
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	From           string                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	To             string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	Phase          string                 `protobuf:"bytes,4,opt,name=phase,proto3" json:"phase,omitempty"`    // waiting, copying, cleaning, undoing, over
+	Copied         int64                  `protobuf:"varint,5,opt,name=copied,proto3" json:"copied,omitempty"` // bytes
+	Total          int64                  `protobuf:"varint,6,opt,name=total,proto3" json:"total,omitempty"`
+	Done           bool                   `protobuf:"varint,7,opt,name=done,proto3" json:"done,omitempty"`                                            // set in the last update
+	Moved          bool                   `protobuf:"varint,8,opt,name=moved,proto3" json:"moved,omitempty"`                                          // the VM is now on the target volume
+	Reason         string                 `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`                                         // why the move failed
+	Disk           string                 `protobuf:"bytes,320,opt,name=disk,proto3" json:"disk,omitempty"`                                           // set if only this disk moves
+	DisksElsewhere []string               `protobuf:"bytes,321,rep,name=disks_elsewhere,json=disksElsewhere,proto3" json:"disks_elsewhere,omitempty"` // in the last update: the paths of the disks that are not on the target volume
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StorageUpdate) Reset() {
 	*x = StorageUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[69]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4413,7 +6137,7 @@ func (x *StorageUpdate) String() string {
 func (*StorageUpdate) ProtoMessage() {}
 
 func (x *StorageUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[69]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4426,7 +6150,7 @@ func (x *StorageUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageUpdate.ProtoReflect.Descriptor instead.
 func (*StorageUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{69}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *StorageUpdate) GetName() string {
@@ -4492,6 +6216,20 @@ func (x *StorageUpdate) GetReason() string {
 	return ""
 }
 
+func (x *StorageUpdate) GetDisk() string {
+	if x != nil {
+		return x.Disk
+	}
+	return ""
+}
+
+func (x *StorageUpdate) GetDisksElsewhere() []string {
+	if x != nil {
+		return x.DisksElsewhere
+	}
+	return nil
+}
+
 type Progress struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Step          string                 `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"` // the current step
@@ -4504,7 +6242,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[70]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4516,7 +6254,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[70]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4529,7 +6267,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{70}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Progress) GetStep() string {
@@ -4568,7 +6306,7 @@ type VersionRequest struct {
 
 func (x *VersionRequest) Reset() {
 	*x = VersionRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[71]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4580,7 +6318,7 @@ func (x *VersionRequest) String() string {
 func (*VersionRequest) ProtoMessage() {}
 
 func (x *VersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[71]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4593,7 +6331,7 @@ func (x *VersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRequest.ProtoReflect.Descriptor instead.
 func (*VersionRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{71}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{95}
 }
 
 type VersionResponse struct {
@@ -4605,7 +6343,7 @@ type VersionResponse struct {
 
 func (x *VersionResponse) Reset() {
 	*x = VersionResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[72]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4617,7 +6355,7 @@ func (x *VersionResponse) String() string {
 func (*VersionResponse) ProtoMessage() {}
 
 func (x *VersionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[72]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4630,7 +6368,7 @@ func (x *VersionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionResponse.ProtoReflect.Descriptor instead.
 func (*VersionResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{72}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *VersionResponse) GetVersion() string {
@@ -4651,7 +6389,7 @@ type ValidateRequest struct {
 
 func (x *ValidateRequest) Reset() {
 	*x = ValidateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[73]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4663,7 +6401,7 @@ func (x *ValidateRequest) String() string {
 func (*ValidateRequest) ProtoMessage() {}
 
 func (x *ValidateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[73]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4676,7 +6414,7 @@ func (x *ValidateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateRequest.ProtoReflect.Descriptor instead.
 func (*ValidateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{73}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ValidateRequest) GetNodes() []string {
@@ -4711,7 +6449,7 @@ type ValidateUpdate struct {
 
 func (x *ValidateUpdate) Reset() {
 	*x = ValidateUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[74]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4723,7 +6461,7 @@ func (x *ValidateUpdate) String() string {
 func (*ValidateUpdate) ProtoMessage() {}
 
 func (x *ValidateUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[74]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4736,7 +6474,7 @@ func (x *ValidateUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateUpdate.ProtoReflect.Descriptor instead.
 func (*ValidateUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{74}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ValidateUpdate) GetRunning() string {
@@ -4774,7 +6512,7 @@ type Check struct {
 
 func (x *Check) Reset() {
 	*x = Check{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[75]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4786,7 +6524,7 @@ func (x *Check) String() string {
 func (*Check) ProtoMessage() {}
 
 func (x *Check) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[75]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4799,7 +6537,7 @@ func (x *Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Check.ProtoReflect.Descriptor instead.
 func (*Check) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{75}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Check) GetCategory() string {
@@ -4858,7 +6596,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[76]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4870,7 +6608,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[76]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4883,7 +6621,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{76}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Report) GetChecks() []*Check {
@@ -4944,7 +6682,7 @@ type CreateRequest struct {
 
 func (x *CreateRequest) Reset() {
 	*x = CreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[77]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4956,7 +6694,7 @@ func (x *CreateRequest) String() string {
 func (*CreateRequest) ProtoMessage() {}
 
 func (x *CreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[77]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4969,7 +6707,7 @@ func (x *CreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateRequest.ProtoReflect.Descriptor instead.
 func (*CreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{77}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *CreateRequest) GetName() string {
@@ -5037,7 +6775,7 @@ type NodeAddRequest struct {
 
 func (x *NodeAddRequest) Reset() {
 	*x = NodeAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[78]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5049,7 +6787,7 @@ func (x *NodeAddRequest) String() string {
 func (*NodeAddRequest) ProtoMessage() {}
 
 func (x *NodeAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[78]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5062,7 +6800,7 @@ func (x *NodeAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAddRequest.ProtoReflect.Descriptor instead.
 func (*NodeAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{78}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *NodeAddRequest) GetNodes() []string {
@@ -5084,7 +6822,7 @@ type NodeSetRequest struct {
 
 func (x *NodeSetRequest) Reset() {
 	*x = NodeSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[79]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5096,7 +6834,7 @@ func (x *NodeSetRequest) String() string {
 func (*NodeSetRequest) ProtoMessage() {}
 
 func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[79]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5109,7 +6847,7 @@ func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetRequest.ProtoReflect.Descriptor instead.
 func (*NodeSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{79}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *NodeSetRequest) GetNode() string {
@@ -5150,7 +6888,7 @@ type ClassList struct {
 
 func (x *ClassList) Reset() {
 	*x = ClassList{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[80]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5162,7 +6900,7 @@ func (x *ClassList) String() string {
 func (*ClassList) ProtoMessage() {}
 
 func (x *ClassList) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[80]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5175,7 +6913,7 @@ func (x *ClassList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassList.ProtoReflect.Descriptor instead.
 func (*ClassList) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{80}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ClassList) GetNames() []string {
@@ -5194,7 +6932,7 @@ type LoadRequest struct {
 
 func (x *LoadRequest) Reset() {
 	*x = LoadRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[81]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5206,7 +6944,7 @@ func (x *LoadRequest) String() string {
 func (*LoadRequest) ProtoMessage() {}
 
 func (x *LoadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[81]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5219,7 +6957,7 @@ func (x *LoadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadRequest.ProtoReflect.Descriptor instead.
 func (*LoadRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{81}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *LoadRequest) GetTraffic() bool {
@@ -5244,7 +6982,7 @@ type LoadResponse struct {
 
 func (x *LoadResponse) Reset() {
 	*x = LoadResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[82]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5256,7 +6994,7 @@ func (x *LoadResponse) String() string {
 func (*LoadResponse) ProtoMessage() {}
 
 func (x *LoadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[82]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5269,7 +7007,7 @@ func (x *LoadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadResponse.ProtoReflect.Descriptor instead.
 func (*LoadResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{82}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *LoadResponse) GetUsed() *Use {
@@ -5327,7 +7065,7 @@ type VmTraffic struct {
 
 func (x *VmTraffic) Reset() {
 	*x = VmTraffic{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[83]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5339,7 +7077,7 @@ func (x *VmTraffic) String() string {
 func (*VmTraffic) ProtoMessage() {}
 
 func (x *VmTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[83]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5352,7 +7090,7 @@ func (x *VmTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTraffic.ProtoReflect.Descriptor instead.
 func (*VmTraffic) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{83}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *VmTraffic) GetDiskRead() int64 {
@@ -5391,7 +7129,7 @@ type VmUsageRequest struct {
 
 func (x *VmUsageRequest) Reset() {
 	*x = VmUsageRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[84]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5403,7 +7141,7 @@ func (x *VmUsageRequest) String() string {
 func (*VmUsageRequest) ProtoMessage() {}
 
 func (x *VmUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[84]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5416,7 +7154,7 @@ func (x *VmUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmUsageRequest.ProtoReflect.Descriptor instead.
 func (*VmUsageRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{84}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{108}
 }
 
 type VmUsageResponse struct {
@@ -5428,7 +7166,7 @@ type VmUsageResponse struct {
 
 func (x *VmUsageResponse) Reset() {
 	*x = VmUsageResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[85]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5440,7 +7178,7 @@ func (x *VmUsageResponse) String() string {
 func (*VmUsageResponse) ProtoMessage() {}
 
 func (x *VmUsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[85]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5453,7 +7191,7 @@ func (x *VmUsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmUsageResponse.ProtoReflect.Descriptor instead.
 func (*VmUsageResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{85}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *VmUsageResponse) GetMachines() []*VmUsageInfo {
@@ -5474,7 +7212,7 @@ type VmUsageInfo struct {
 
 func (x *VmUsageInfo) Reset() {
 	*x = VmUsageInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[86]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5486,7 +7224,7 @@ func (x *VmUsageInfo) String() string {
 func (*VmUsageInfo) ProtoMessage() {}
 
 func (x *VmUsageInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[86]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5499,7 +7237,7 @@ func (x *VmUsageInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmUsageInfo.ProtoReflect.Descriptor instead.
 func (*VmUsageInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{86}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *VmUsageInfo) GetName() string {
@@ -5531,7 +7269,7 @@ type VmInventoryRequest struct {
 
 func (x *VmInventoryRequest) Reset() {
 	*x = VmInventoryRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[87]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5543,7 +7281,7 @@ func (x *VmInventoryRequest) String() string {
 func (*VmInventoryRequest) ProtoMessage() {}
 
 func (x *VmInventoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[87]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5556,7 +7294,7 @@ func (x *VmInventoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmInventoryRequest.ProtoReflect.Descriptor instead.
 func (*VmInventoryRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{87}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{111}
 }
 
 type VmInventoryResponse struct {
@@ -5568,7 +7306,7 @@ type VmInventoryResponse struct {
 
 func (x *VmInventoryResponse) Reset() {
 	*x = VmInventoryResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[88]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5580,7 +7318,7 @@ func (x *VmInventoryResponse) String() string {
 func (*VmInventoryResponse) ProtoMessage() {}
 
 func (x *VmInventoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[88]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5593,7 +7331,7 @@ func (x *VmInventoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmInventoryResponse.ProtoReflect.Descriptor instead.
 func (*VmInventoryResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{88}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *VmInventoryResponse) GetMachines() []*VmInventoryEntry {
@@ -5618,7 +7356,7 @@ type VmInventoryEntry struct {
 
 func (x *VmInventoryEntry) Reset() {
 	*x = VmInventoryEntry{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[89]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5630,7 +7368,7 @@ func (x *VmInventoryEntry) String() string {
 func (*VmInventoryEntry) ProtoMessage() {}
 
 func (x *VmInventoryEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[89]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5643,7 +7381,7 @@ func (x *VmInventoryEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmInventoryEntry.ProtoReflect.Descriptor instead.
 func (*VmInventoryEntry) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{89}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *VmInventoryEntry) GetName() string {
@@ -5706,7 +7444,7 @@ type Use struct {
 
 func (x *Use) Reset() {
 	*x = Use{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[90]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5718,7 +7456,7 @@ func (x *Use) String() string {
 func (*Use) ProtoMessage() {}
 
 func (x *Use) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[90]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5731,7 +7469,7 @@ func (x *Use) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Use.ProtoReflect.Descriptor instead.
 func (*Use) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{90}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Use) GetCpuMilli() int64 {
@@ -5764,7 +7502,7 @@ type UpdateRunRequest struct {
 
 func (x *UpdateRunRequest) Reset() {
 	*x = UpdateRunRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[91]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5776,7 +7514,7 @@ func (x *UpdateRunRequest) String() string {
 func (*UpdateRunRequest) ProtoMessage() {}
 
 func (x *UpdateRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[91]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5789,7 +7527,7 @@ func (x *UpdateRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRunRequest.ProtoReflect.Descriptor instead.
 func (*UpdateRunRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{91}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *UpdateRunRequest) GetCommand() string {
@@ -5856,7 +7594,7 @@ type UpdateShowRequest struct {
 
 func (x *UpdateShowRequest) Reset() {
 	*x = UpdateShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[92]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5868,7 +7606,7 @@ func (x *UpdateShowRequest) String() string {
 func (*UpdateShowRequest) ProtoMessage() {}
 
 func (x *UpdateShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[92]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5881,7 +7619,7 @@ func (x *UpdateShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateShowRequest.ProtoReflect.Descriptor instead.
 func (*UpdateShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{92}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{116}
 }
 
 type UpdateCancelRequest struct {
@@ -5892,7 +7630,7 @@ type UpdateCancelRequest struct {
 
 func (x *UpdateCancelRequest) Reset() {
 	*x = UpdateCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[93]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5904,7 +7642,7 @@ func (x *UpdateCancelRequest) String() string {
 func (*UpdateCancelRequest) ProtoMessage() {}
 
 func (x *UpdateCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[93]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5917,7 +7655,7 @@ func (x *UpdateCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateCancelRequest.ProtoReflect.Descriptor instead.
 func (*UpdateCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{93}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{117}
 }
 
 type UpdateInfo struct {
@@ -5938,7 +7676,7 @@ type UpdateInfo struct {
 
 func (x *UpdateInfo) Reset() {
 	*x = UpdateInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[94]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5950,7 +7688,7 @@ func (x *UpdateInfo) String() string {
 func (*UpdateInfo) ProtoMessage() {}
 
 func (x *UpdateInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[94]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5963,7 +7701,7 @@ func (x *UpdateInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateInfo.ProtoReflect.Descriptor instead.
 func (*UpdateInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{94}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *UpdateInfo) GetId() uint64 {
@@ -6050,7 +7788,7 @@ type UpdateNodeInfo struct {
 
 func (x *UpdateNodeInfo) Reset() {
 	*x = UpdateNodeInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[95]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6062,7 +7800,7 @@ func (x *UpdateNodeInfo) String() string {
 func (*UpdateNodeInfo) ProtoMessage() {}
 
 func (x *UpdateNodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[95]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6075,7 +7813,7 @@ func (x *UpdateNodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeInfo.ProtoReflect.Descriptor instead.
 func (*UpdateNodeInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{95}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *UpdateNodeInfo) GetNode() string {
@@ -6130,7 +7868,7 @@ type BalanceShowRequest struct {
 
 func (x *BalanceShowRequest) Reset() {
 	*x = BalanceShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[96]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6142,7 +7880,7 @@ func (x *BalanceShowRequest) String() string {
 func (*BalanceShowRequest) ProtoMessage() {}
 
 func (x *BalanceShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[96]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6155,7 +7893,7 @@ func (x *BalanceShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceShowRequest.ProtoReflect.Descriptor instead.
 func (*BalanceShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{96}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *BalanceShowRequest) GetSample() bool {
@@ -6184,7 +7922,7 @@ type BalanceSetRequest struct {
 
 func (x *BalanceSetRequest) Reset() {
 	*x = BalanceSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[97]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6196,7 +7934,7 @@ func (x *BalanceSetRequest) String() string {
 func (*BalanceSetRequest) ProtoMessage() {}
 
 func (x *BalanceSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[97]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6209,7 +7947,7 @@ func (x *BalanceSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceSetRequest.ProtoReflect.Descriptor instead.
 func (*BalanceSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{97}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *BalanceSetRequest) GetLevel() string {
@@ -6255,7 +7993,7 @@ type BalanceInfo struct {
 
 func (x *BalanceInfo) Reset() {
 	*x = BalanceInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[98]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6267,7 +8005,7 @@ func (x *BalanceInfo) String() string {
 func (*BalanceInfo) ProtoMessage() {}
 
 func (x *BalanceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[98]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6280,7 +8018,7 @@ func (x *BalanceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceInfo.ProtoReflect.Descriptor instead.
 func (*BalanceInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{98}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *BalanceInfo) GetLevel() string {
@@ -6347,7 +8085,7 @@ type NodeLoad struct {
 
 func (x *NodeLoad) Reset() {
 	*x = NodeLoad{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[99]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6359,7 +8097,7 @@ func (x *NodeLoad) String() string {
 func (*NodeLoad) ProtoMessage() {}
 
 func (x *NodeLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[99]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6372,7 +8110,7 @@ func (x *NodeLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLoad.ProtoReflect.Descriptor instead.
 func (*NodeLoad) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{99}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *NodeLoad) GetNode() string {
@@ -6433,7 +8171,7 @@ type BalanceRunRequest struct {
 
 func (x *BalanceRunRequest) Reset() {
 	*x = BalanceRunRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[100]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6445,7 +8183,7 @@ func (x *BalanceRunRequest) String() string {
 func (*BalanceRunRequest) ProtoMessage() {}
 
 func (x *BalanceRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[100]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6458,7 +8196,7 @@ func (x *BalanceRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceRunRequest.ProtoReflect.Descriptor instead.
 func (*BalanceRunRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{100}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *BalanceRunRequest) GetApply() bool {
@@ -6477,7 +8215,7 @@ type BalanceRunResponse struct {
 
 func (x *BalanceRunResponse) Reset() {
 	*x = BalanceRunResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[101]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6489,7 +8227,7 @@ func (x *BalanceRunResponse) String() string {
 func (*BalanceRunResponse) ProtoMessage() {}
 
 func (x *BalanceRunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[101]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6502,7 +8240,7 @@ func (x *BalanceRunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceRunResponse.ProtoReflect.Descriptor instead.
 func (*BalanceRunResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{101}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *BalanceRunResponse) GetMoves() []*BalanceMove {
@@ -6529,7 +8267,7 @@ type BalanceMove struct {
 
 func (x *BalanceMove) Reset() {
 	*x = BalanceMove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[102]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6541,7 +8279,7 @@ func (x *BalanceMove) String() string {
 func (*BalanceMove) ProtoMessage() {}
 
 func (x *BalanceMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[102]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6554,7 +8292,7 @@ func (x *BalanceMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceMove.ProtoReflect.Descriptor instead.
 func (*BalanceMove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{102}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *BalanceMove) GetGroup() string {
@@ -6630,7 +8368,7 @@ type BalanceTestRequest struct {
 
 func (x *BalanceTestRequest) Reset() {
 	*x = BalanceTestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[103]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6642,7 +8380,7 @@ func (x *BalanceTestRequest) String() string {
 func (*BalanceTestRequest) ProtoMessage() {}
 
 func (x *BalanceTestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[103]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6655,7 +8393,7 @@ func (x *BalanceTestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceTestRequest.ProtoReflect.Descriptor instead.
 func (*BalanceTestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{103}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *BalanceTestRequest) GetRecording() []byte {
@@ -6683,7 +8421,7 @@ type BalanceTestResponse struct {
 
 func (x *BalanceTestResponse) Reset() {
 	*x = BalanceTestResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6695,7 +8433,7 @@ func (x *BalanceTestResponse) String() string {
 func (*BalanceTestResponse) ProtoMessage() {}
 
 func (x *BalanceTestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6708,7 +8446,7 @@ func (x *BalanceTestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceTestResponse.ProtoReflect.Descriptor instead.
 func (*BalanceTestResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{104}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *BalanceTestResponse) GetFromMs() int64 {
@@ -6740,7 +8478,7 @@ type NodeSetResponse struct {
 
 func (x *NodeSetResponse) Reset() {
 	*x = NodeSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6752,7 +8490,7 @@ func (x *NodeSetResponse) String() string {
 func (*NodeSetResponse) ProtoMessage() {}
 
 func (x *NodeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6765,7 +8503,7 @@ func (x *NodeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetResponse.ProtoReflect.Descriptor instead.
 func (*NodeSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{105}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{129}
 }
 
 type NodeRemoveRequest struct {
@@ -6777,7 +8515,7 @@ type NodeRemoveRequest struct {
 
 func (x *NodeRemoveRequest) Reset() {
 	*x = NodeRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6789,7 +8527,7 @@ func (x *NodeRemoveRequest) String() string {
 func (*NodeRemoveRequest) ProtoMessage() {}
 
 func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6802,7 +8540,7 @@ func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveRequest.ProtoReflect.Descriptor instead.
 func (*NodeRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{106}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *NodeRemoveRequest) GetNode() string {
@@ -6821,7 +8559,7 @@ type NodeRemoveResponse struct {
 
 func (x *NodeRemoveResponse) Reset() {
 	*x = NodeRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6833,7 +8571,7 @@ func (x *NodeRemoveResponse) String() string {
 func (*NodeRemoveResponse) ProtoMessage() {}
 
 func (x *NodeRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6846,7 +8584,7 @@ func (x *NodeRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveResponse.ProtoReflect.Descriptor instead.
 func (*NodeRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{107}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *NodeRemoveResponse) GetNode() string {
@@ -6873,7 +8611,7 @@ type NodeDrainRequest struct {
 
 func (x *NodeDrainRequest) Reset() {
 	*x = NodeDrainRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6885,7 +8623,7 @@ func (x *NodeDrainRequest) String() string {
 func (*NodeDrainRequest) ProtoMessage() {}
 
 func (x *NodeDrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6898,7 +8636,7 @@ func (x *NodeDrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrainRequest.ProtoReflect.Descriptor instead.
 func (*NodeDrainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{108}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *NodeDrainRequest) GetNode() string {
@@ -6961,7 +8699,7 @@ type NodeDrainResponse struct {
 
 func (x *NodeDrainResponse) Reset() {
 	*x = NodeDrainResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6973,7 +8711,7 @@ func (x *NodeDrainResponse) String() string {
 func (*NodeDrainResponse) ProtoMessage() {}
 
 func (x *NodeDrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6986,7 +8724,7 @@ func (x *NodeDrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrainResponse.ProtoReflect.Descriptor instead.
 func (*NodeDrainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{109}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *NodeDrainResponse) GetNode() string {
@@ -7025,7 +8763,7 @@ type DrainItem struct {
 
 func (x *DrainItem) Reset() {
 	*x = DrainItem{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7037,7 +8775,7 @@ func (x *DrainItem) String() string {
 func (*DrainItem) ProtoMessage() {}
 
 func (x *DrainItem) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7050,7 +8788,7 @@ func (x *DrainItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainItem.ProtoReflect.Descriptor instead.
 func (*DrainItem) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{110}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *DrainItem) GetName() string {
@@ -7114,7 +8852,7 @@ type DrainInfo struct {
 
 func (x *DrainInfo) Reset() {
 	*x = DrainInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7126,7 +8864,7 @@ func (x *DrainInfo) String() string {
 func (*DrainInfo) ProtoMessage() {}
 
 func (x *DrainInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7139,7 +8877,7 @@ func (x *DrainInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainInfo.ProtoReflect.Descriptor instead.
 func (*DrainInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{111}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *DrainInfo) GetState() string {
@@ -7222,7 +8960,7 @@ type NodeResumeRequest struct {
 
 func (x *NodeResumeRequest) Reset() {
 	*x = NodeResumeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7234,7 +8972,7 @@ func (x *NodeResumeRequest) String() string {
 func (*NodeResumeRequest) ProtoMessage() {}
 
 func (x *NodeResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7247,7 +8985,7 @@ func (x *NodeResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeResumeRequest.ProtoReflect.Descriptor instead.
 func (*NodeResumeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{112}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *NodeResumeRequest) GetNode() string {
@@ -7275,7 +9013,7 @@ type NodeResumeResponse struct {
 
 func (x *NodeResumeResponse) Reset() {
 	*x = NodeResumeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7287,7 +9025,7 @@ func (x *NodeResumeResponse) String() string {
 func (*NodeResumeResponse) ProtoMessage() {}
 
 func (x *NodeResumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7300,7 +9038,7 @@ func (x *NodeResumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeResumeResponse.ProtoReflect.Descriptor instead.
 func (*NodeResumeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{113}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *NodeResumeResponse) GetNode() string {
@@ -7339,7 +9077,7 @@ type FenceInfo struct {
 
 func (x *FenceInfo) Reset() {
 	*x = FenceInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7351,7 +9089,7 @@ func (x *FenceInfo) String() string {
 func (*FenceInfo) ProtoMessage() {}
 
 func (x *FenceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7364,7 +9102,7 @@ func (x *FenceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceInfo.ProtoReflect.Descriptor instead.
 func (*FenceInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{114}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *FenceInfo) GetNode() string {
@@ -7417,7 +9155,7 @@ type FenceListRequest struct {
 
 func (x *FenceListRequest) Reset() {
 	*x = FenceListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7429,7 +9167,7 @@ func (x *FenceListRequest) String() string {
 func (*FenceListRequest) ProtoMessage() {}
 
 func (x *FenceListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7442,7 +9180,7 @@ func (x *FenceListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceListRequest.ProtoReflect.Descriptor instead.
 func (*FenceListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{115}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{139}
 }
 
 type FenceListResponse struct {
@@ -7454,7 +9192,7 @@ type FenceListResponse struct {
 
 func (x *FenceListResponse) Reset() {
 	*x = FenceListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7466,7 +9204,7 @@ func (x *FenceListResponse) String() string {
 func (*FenceListResponse) ProtoMessage() {}
 
 func (x *FenceListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7479,7 +9217,7 @@ func (x *FenceListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceListResponse.ProtoReflect.Descriptor instead.
 func (*FenceListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{116}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *FenceListResponse) GetNodes() []*FenceInfo {
@@ -7504,7 +9242,7 @@ type FenceSetRequest struct {
 
 func (x *FenceSetRequest) Reset() {
 	*x = FenceSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7516,7 +9254,7 @@ func (x *FenceSetRequest) String() string {
 func (*FenceSetRequest) ProtoMessage() {}
 
 func (x *FenceSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7529,7 +9267,7 @@ func (x *FenceSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceSetRequest.ProtoReflect.Descriptor instead.
 func (*FenceSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{117}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *FenceSetRequest) GetNode() string {
@@ -7583,7 +9321,7 @@ type FenceTestRequest struct {
 
 func (x *FenceTestRequest) Reset() {
 	*x = FenceTestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7595,7 +9333,7 @@ func (x *FenceTestRequest) String() string {
 func (*FenceTestRequest) ProtoMessage() {}
 
 func (x *FenceTestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7608,7 +9346,7 @@ func (x *FenceTestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceTestRequest.ProtoReflect.Descriptor instead.
 func (*FenceTestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{118}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *FenceTestRequest) GetNodes() []string {
@@ -7627,7 +9365,7 @@ type FenceTestResponse struct {
 
 func (x *FenceTestResponse) Reset() {
 	*x = FenceTestResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7639,7 +9377,7 @@ func (x *FenceTestResponse) String() string {
 func (*FenceTestResponse) ProtoMessage() {}
 
 func (x *FenceTestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7652,7 +9390,7 @@ func (x *FenceTestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceTestResponse.ProtoReflect.Descriptor instead.
 func (*FenceTestResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{119}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *FenceTestResponse) GetResults() []*PowerState {
@@ -7675,7 +9413,7 @@ type PowerState struct {
 
 func (x *PowerState) Reset() {
 	*x = PowerState{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7687,7 +9425,7 @@ func (x *PowerState) String() string {
 func (*PowerState) ProtoMessage() {}
 
 func (x *PowerState) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7700,7 +9438,7 @@ func (x *PowerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerState.ProtoReflect.Descriptor instead.
 func (*PowerState) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{120}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *PowerState) GetNode() string {
@@ -7750,15 +9488,17 @@ type NotifyInfo struct {
 	Secret        bool                   `protobuf:"varint,7,opt,name=secret,proto3" json:"secret,omitempty"` // the target has a password or a token
 	Severity      string                 `protobuf:"bytes,8,opt,name=severity,proto3" json:"severity,omitempty"`
 	Kinds         []string               `protobuf:"bytes,9,rep,name=kinds,proto3" json:"kinds,omitempty"`
-	Failing       string                 `protobuf:"bytes,10,opt,name=failing,proto3" json:"failing,omitempty"`  // why the target is unreachable; empty if it is reachable
-	Waiting       uint32                 `protobuf:"varint,11,opt,name=waiting,proto3" json:"waiting,omitempty"` // number of undelivered events
+	Failing       string                 `protobuf:"bytes,10,opt,name=failing,proto3" json:"failing,omitempty"`                  // why the target is unreachable; empty if it is reachable
+	Waiting       uint32                 `protobuf:"varint,11,opt,name=waiting,proto3" json:"waiting,omitempty"`                 // number of undelivered events
+	State         string                 `protobuf:"bytes,340,opt,name=state,proto3" json:"state,omitempty"`                     // of the last message, which may be a test: accepted, failed, or unknown if none was sent
+	TriedMs       int64                  `protobuf:"varint,341,opt,name=tried_ms,json=triedMs,proto3" json:"tried_ms,omitempty"` // when that state was recorded; 0: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NotifyInfo) Reset() {
 	*x = NotifyInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7770,7 +9510,7 @@ func (x *NotifyInfo) String() string {
 func (*NotifyInfo) ProtoMessage() {}
 
 func (x *NotifyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7783,7 +9523,7 @@ func (x *NotifyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyInfo.ProtoReflect.Descriptor instead.
 func (*NotifyInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{121}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *NotifyInfo) GetName() string {
@@ -7863,6 +9603,20 @@ func (x *NotifyInfo) GetWaiting() uint32 {
 	return 0
 }
 
+func (x *NotifyInfo) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *NotifyInfo) GetTriedMs() int64 {
+	if x != nil {
+		return x.TriedMs
+	}
+	return 0
+}
+
 type NotifyListRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -7871,7 +9625,7 @@ type NotifyListRequest struct {
 
 func (x *NotifyListRequest) Reset() {
 	*x = NotifyListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7883,7 +9637,7 @@ func (x *NotifyListRequest) String() string {
 func (*NotifyListRequest) ProtoMessage() {}
 
 func (x *NotifyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7896,7 +9650,7 @@ func (x *NotifyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyListRequest.ProtoReflect.Descriptor instead.
 func (*NotifyListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{122}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{146}
 }
 
 type NotifyListResponse struct {
@@ -7908,7 +9662,7 @@ type NotifyListResponse struct {
 
 func (x *NotifyListResponse) Reset() {
 	*x = NotifyListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7920,7 +9674,7 @@ func (x *NotifyListResponse) String() string {
 func (*NotifyListResponse) ProtoMessage() {}
 
 func (x *NotifyListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7933,7 +9687,7 @@ func (x *NotifyListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyListResponse.ProtoReflect.Descriptor instead.
 func (*NotifyListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{123}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *NotifyListResponse) GetTargets() []*NotifyInfo {
@@ -7960,7 +9714,7 @@ type NotifyAddRequest struct {
 
 func (x *NotifyAddRequest) Reset() {
 	*x = NotifyAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7972,7 +9726,7 @@ func (x *NotifyAddRequest) String() string {
 func (*NotifyAddRequest) ProtoMessage() {}
 
 func (x *NotifyAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7985,7 +9739,7 @@ func (x *NotifyAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyAddRequest.ProtoReflect.Descriptor instead.
 func (*NotifyAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{124}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *NotifyAddRequest) GetName() string {
@@ -8051,6 +9805,123 @@ func (x *NotifyAddRequest) GetKinds() []string {
 	return nil
 }
 
+// NotifyTargetSetRequest has the fields of NotifyAddRequest. Those that are unset stay as they are.
+type NotifyTargetSetRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Mail          []string               `protobuf:"bytes,2,rep,name=mail,proto3" json:"mail,omitempty"`
+	Webhook       string                 `protobuf:"bytes,3,opt,name=webhook,proto3" json:"webhook,omitempty"`
+	Server        string                 `protobuf:"bytes,4,opt,name=server,proto3" json:"server,omitempty"`
+	From          *string                `protobuf:"bytes,5,opt,name=from,proto3,oneof" json:"from,omitempty"` // empty: the default
+	User          string                 `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`
+	Secret        string                 `protobuf:"bytes,7,opt,name=secret,proto3" json:"secret,omitempty"`
+	Severity      string                 `protobuf:"bytes,8,opt,name=severity,proto3" json:"severity,omitempty"`
+	Kinds         []string               `protobuf:"bytes,9,rep,name=kinds,proto3" json:"kinds,omitempty"`                         // "all": every kind
+	NoSecret      bool                   `protobuf:"varint,10,opt,name=no_secret,json=noSecret,proto3" json:"no_secret,omitempty"` // removes the token, or the user and the password
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NotifyTargetSetRequest) Reset() {
+	*x = NotifyTargetSetRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NotifyTargetSetRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NotifyTargetSetRequest) ProtoMessage() {}
+
+func (x *NotifyTargetSetRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NotifyTargetSetRequest.ProtoReflect.Descriptor instead.
+func (*NotifyTargetSetRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{149}
+}
+
+func (x *NotifyTargetSetRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NotifyTargetSetRequest) GetMail() []string {
+	if x != nil {
+		return x.Mail
+	}
+	return nil
+}
+
+func (x *NotifyTargetSetRequest) GetWebhook() string {
+	if x != nil {
+		return x.Webhook
+	}
+	return ""
+}
+
+func (x *NotifyTargetSetRequest) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *NotifyTargetSetRequest) GetFrom() string {
+	if x != nil && x.From != nil {
+		return *x.From
+	}
+	return ""
+}
+
+func (x *NotifyTargetSetRequest) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *NotifyTargetSetRequest) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+func (x *NotifyTargetSetRequest) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
+}
+
+func (x *NotifyTargetSetRequest) GetKinds() []string {
+	if x != nil {
+		return x.Kinds
+	}
+	return nil
+}
+
+func (x *NotifyTargetSetRequest) GetNoSecret() bool {
+	if x != nil {
+		return x.NoSecret
+	}
+	return false
+}
+
 type NotifyRemoveRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -8060,7 +9931,7 @@ type NotifyRemoveRequest struct {
 
 func (x *NotifyRemoveRequest) Reset() {
 	*x = NotifyRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8072,7 +9943,7 @@ func (x *NotifyRemoveRequest) String() string {
 func (*NotifyRemoveRequest) ProtoMessage() {}
 
 func (x *NotifyRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8085,7 +9956,7 @@ func (x *NotifyRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyRemoveRequest.ProtoReflect.Descriptor instead.
 func (*NotifyRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{125}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *NotifyRemoveRequest) GetName() string {
@@ -8103,7 +9974,7 @@ type NotifyRemoveResponse struct {
 
 func (x *NotifyRemoveResponse) Reset() {
 	*x = NotifyRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8115,7 +9986,7 @@ func (x *NotifyRemoveResponse) String() string {
 func (*NotifyRemoveResponse) ProtoMessage() {}
 
 func (x *NotifyRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8128,7 +9999,7 @@ func (x *NotifyRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyRemoveResponse.ProtoReflect.Descriptor instead.
 func (*NotifyRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{126}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{151}
 }
 
 type NotifyTestRequest struct {
@@ -8140,7 +10011,7 @@ type NotifyTestRequest struct {
 
 func (x *NotifyTestRequest) Reset() {
 	*x = NotifyTestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8152,7 +10023,7 @@ func (x *NotifyTestRequest) String() string {
 func (*NotifyTestRequest) ProtoMessage() {}
 
 func (x *NotifyTestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8165,7 +10036,7 @@ func (x *NotifyTestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyTestRequest.ProtoReflect.Descriptor instead.
 func (*NotifyTestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{127}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *NotifyTestRequest) GetName() string {
@@ -8184,7 +10055,7 @@ type NotifyTestResponse struct {
 
 func (x *NotifyTestResponse) Reset() {
 	*x = NotifyTestResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8196,7 +10067,7 @@ func (x *NotifyTestResponse) String() string {
 func (*NotifyTestResponse) ProtoMessage() {}
 
 func (x *NotifyTestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8209,7 +10080,7 @@ func (x *NotifyTestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyTestResponse.ProtoReflect.Descriptor instead.
 func (*NotifyTestResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{128}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *NotifyTestResponse) GetResults() []*SentTest {
@@ -8229,7 +10100,7 @@ type SentTest struct {
 
 func (x *SentTest) Reset() {
 	*x = SentTest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8241,7 +10112,7 @@ func (x *SentTest) String() string {
 func (*SentTest) ProtoMessage() {}
 
 func (x *SentTest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8254,7 +10125,7 @@ func (x *SentTest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SentTest.ProtoReflect.Descriptor instead.
 func (*SentTest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{129}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *SentTest) GetNode() string {
@@ -8280,7 +10151,7 @@ type SendTestRequest struct {
 
 func (x *SendTestRequest) Reset() {
 	*x = SendTestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8292,7 +10163,7 @@ func (x *SendTestRequest) String() string {
 func (*SendTestRequest) ProtoMessage() {}
 
 func (x *SendTestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8305,7 +10176,7 @@ func (x *SendTestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendTestRequest.ProtoReflect.Descriptor instead.
 func (*SendTestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{130}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *SendTestRequest) GetName() string {
@@ -8323,7 +10194,7 @@ type SendTestResponse struct {
 
 func (x *SendTestResponse) Reset() {
 	*x = SendTestResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8335,7 +10206,7 @@ func (x *SendTestResponse) String() string {
 func (*SendTestResponse) ProtoMessage() {}
 
 func (x *SendTestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8348,7 +10219,7 @@ func (x *SendTestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendTestResponse.ProtoReflect.Descriptor instead.
 func (*SendTestResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{131}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{156}
 }
 
 // BackupTargetInfo is where restore points of VMs are stored.
@@ -8373,7 +10244,7 @@ type BackupTargetInfo struct {
 
 func (x *BackupTargetInfo) Reset() {
 	*x = BackupTargetInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8385,7 +10256,7 @@ func (x *BackupTargetInfo) String() string {
 func (*BackupTargetInfo) ProtoMessage() {}
 
 func (x *BackupTargetInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8398,7 +10269,7 @@ func (x *BackupTargetInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetInfo.ProtoReflect.Descriptor instead.
 func (*BackupTargetInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{132}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *BackupTargetInfo) GetName() string {
@@ -8506,7 +10377,7 @@ type BackupArchive struct {
 
 func (x *BackupArchive) Reset() {
 	*x = BackupArchive{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8518,7 +10389,7 @@ func (x *BackupArchive) String() string {
 func (*BackupArchive) ProtoMessage() {}
 
 func (x *BackupArchive) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8531,7 +10402,7 @@ func (x *BackupArchive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupArchive.ProtoReflect.Descriptor instead.
 func (*BackupArchive) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{133}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *BackupArchive) GetUrl() string {
@@ -8585,7 +10456,7 @@ type BackupTargetSettings struct {
 
 func (x *BackupTargetSettings) Reset() {
 	*x = BackupTargetSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8597,7 +10468,7 @@ func (x *BackupTargetSettings) String() string {
 func (*BackupTargetSettings) ProtoMessage() {}
 
 func (x *BackupTargetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8610,7 +10481,7 @@ func (x *BackupTargetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetSettings.ProtoReflect.Descriptor instead.
 func (*BackupTargetSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{134}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *BackupTargetSettings) GetBandwidth() uint64 {
@@ -8670,7 +10541,7 @@ type BackupTargetListRequest struct {
 
 func (x *BackupTargetListRequest) Reset() {
 	*x = BackupTargetListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8682,7 +10553,7 @@ func (x *BackupTargetListRequest) String() string {
 func (*BackupTargetListRequest) ProtoMessage() {}
 
 func (x *BackupTargetListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8695,7 +10566,7 @@ func (x *BackupTargetListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetListRequest.ProtoReflect.Descriptor instead.
 func (*BackupTargetListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{135}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{160}
 }
 
 type BackupTargetListResponse struct {
@@ -8707,7 +10578,7 @@ type BackupTargetListResponse struct {
 
 func (x *BackupTargetListResponse) Reset() {
 	*x = BackupTargetListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8719,7 +10590,7 @@ func (x *BackupTargetListResponse) String() string {
 func (*BackupTargetListResponse) ProtoMessage() {}
 
 func (x *BackupTargetListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8732,7 +10603,7 @@ func (x *BackupTargetListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetListResponse.ProtoReflect.Descriptor instead.
 func (*BackupTargetListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{136}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *BackupTargetListResponse) GetTargets() []*BackupTargetInfo {
@@ -8753,7 +10624,7 @@ type BackupTargetAddRequest struct {
 
 func (x *BackupTargetAddRequest) Reset() {
 	*x = BackupTargetAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8765,7 +10636,7 @@ func (x *BackupTargetAddRequest) String() string {
 func (*BackupTargetAddRequest) ProtoMessage() {}
 
 func (x *BackupTargetAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8778,7 +10649,7 @@ func (x *BackupTargetAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetAddRequest.ProtoReflect.Descriptor instead.
 func (*BackupTargetAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{137}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *BackupTargetAddRequest) GetName() string {
@@ -8812,7 +10683,7 @@ type BackupTargetSetRequest struct {
 
 func (x *BackupTargetSetRequest) Reset() {
 	*x = BackupTargetSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8824,7 +10695,7 @@ func (x *BackupTargetSetRequest) String() string {
 func (*BackupTargetSetRequest) ProtoMessage() {}
 
 func (x *BackupTargetSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8837,7 +10708,7 @@ func (x *BackupTargetSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetSetRequest.ProtoReflect.Descriptor instead.
 func (*BackupTargetSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{138}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *BackupTargetSetRequest) GetName() string {
@@ -8863,7 +10734,7 @@ type BackupTargetRemoveRequest struct {
 
 func (x *BackupTargetRemoveRequest) Reset() {
 	*x = BackupTargetRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8875,7 +10746,7 @@ func (x *BackupTargetRemoveRequest) String() string {
 func (*BackupTargetRemoveRequest) ProtoMessage() {}
 
 func (x *BackupTargetRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8888,7 +10759,7 @@ func (x *BackupTargetRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetRemoveRequest.ProtoReflect.Descriptor instead.
 func (*BackupTargetRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{139}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *BackupTargetRemoveRequest) GetName() string {
@@ -8906,7 +10777,7 @@ type BackupTargetRemoveResponse struct {
 
 func (x *BackupTargetRemoveResponse) Reset() {
 	*x = BackupTargetRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8918,7 +10789,7 @@ func (x *BackupTargetRemoveResponse) String() string {
 func (*BackupTargetRemoveResponse) ProtoMessage() {}
 
 func (x *BackupTargetRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8931,7 +10802,7 @@ func (x *BackupTargetRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetRemoveResponse.ProtoReflect.Descriptor instead.
 func (*BackupTargetRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{140}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{165}
 }
 
 type BackupReachRequest struct {
@@ -8945,7 +10816,7 @@ type BackupReachRequest struct {
 
 func (x *BackupReachRequest) Reset() {
 	*x = BackupReachRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8957,7 +10828,7 @@ func (x *BackupReachRequest) String() string {
 func (*BackupReachRequest) ProtoMessage() {}
 
 func (x *BackupReachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8970,7 +10841,7 @@ func (x *BackupReachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReachRequest.ProtoReflect.Descriptor instead.
 func (*BackupReachRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{141}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *BackupReachRequest) GetDirectory() string {
@@ -9002,7 +10873,7 @@ type BackupReachResponse struct {
 
 func (x *BackupReachResponse) Reset() {
 	*x = BackupReachResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9014,7 +10885,7 @@ func (x *BackupReachResponse) String() string {
 func (*BackupReachResponse) ProtoMessage() {}
 
 func (x *BackupReachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9027,7 +10898,7 @@ func (x *BackupReachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReachResponse.ProtoReflect.Descriptor instead.
 func (*BackupReachResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{142}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{167}
 }
 
 // BackupScheduleInfo describes a backup schedule, in the syntax that BackupScheduleSet accepts.
@@ -9052,7 +10923,7 @@ type BackupScheduleInfo struct {
 
 func (x *BackupScheduleInfo) Reset() {
 	*x = BackupScheduleInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9064,7 +10935,7 @@ func (x *BackupScheduleInfo) String() string {
 func (*BackupScheduleInfo) ProtoMessage() {}
 
 func (x *BackupScheduleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9077,7 +10948,7 @@ func (x *BackupScheduleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleInfo.ProtoReflect.Descriptor instead.
 func (*BackupScheduleInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{143}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *BackupScheduleInfo) GetName() string {
@@ -9179,7 +11050,7 @@ type BackupScheduleListRequest struct {
 
 func (x *BackupScheduleListRequest) Reset() {
 	*x = BackupScheduleListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9191,7 +11062,7 @@ func (x *BackupScheduleListRequest) String() string {
 func (*BackupScheduleListRequest) ProtoMessage() {}
 
 func (x *BackupScheduleListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9204,7 +11075,7 @@ func (x *BackupScheduleListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleListRequest.ProtoReflect.Descriptor instead.
 func (*BackupScheduleListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{144}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{169}
 }
 
 type BackupScheduleListResponse struct {
@@ -9216,7 +11087,7 @@ type BackupScheduleListResponse struct {
 
 func (x *BackupScheduleListResponse) Reset() {
 	*x = BackupScheduleListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9228,7 +11099,7 @@ func (x *BackupScheduleListResponse) String() string {
 func (*BackupScheduleListResponse) ProtoMessage() {}
 
 func (x *BackupScheduleListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9241,7 +11112,7 @@ func (x *BackupScheduleListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleListResponse.ProtoReflect.Descriptor instead.
 func (*BackupScheduleListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{145}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *BackupScheduleListResponse) GetSchedules() []*BackupScheduleInfo {
@@ -9273,7 +11144,7 @@ type BackupScheduleSetRequest struct {
 
 func (x *BackupScheduleSetRequest) Reset() {
 	*x = BackupScheduleSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9285,7 +11156,7 @@ func (x *BackupScheduleSetRequest) String() string {
 func (*BackupScheduleSetRequest) ProtoMessage() {}
 
 func (x *BackupScheduleSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9298,7 +11169,7 @@ func (x *BackupScheduleSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleSetRequest.ProtoReflect.Descriptor instead.
 func (*BackupScheduleSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{146}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *BackupScheduleSetRequest) GetName() string {
@@ -9407,7 +11278,7 @@ type BackupReportRequest struct {
 
 func (x *BackupReportRequest) Reset() {
 	*x = BackupReportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9419,7 +11290,7 @@ func (x *BackupReportRequest) String() string {
 func (*BackupReportRequest) ProtoMessage() {}
 
 func (x *BackupReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9432,7 +11303,7 @@ func (x *BackupReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReportRequest.ProtoReflect.Descriptor instead.
 func (*BackupReportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{147}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{172}
 }
 
 type BackupReportSetRequest struct {
@@ -9446,7 +11317,7 @@ type BackupReportSetRequest struct {
 
 func (x *BackupReportSetRequest) Reset() {
 	*x = BackupReportSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9458,7 +11329,7 @@ func (x *BackupReportSetRequest) String() string {
 func (*BackupReportSetRequest) ProtoMessage() {}
 
 func (x *BackupReportSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9471,7 +11342,7 @@ func (x *BackupReportSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReportSetRequest.ProtoReflect.Descriptor instead.
 func (*BackupReportSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{148}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *BackupReportSetRequest) GetDaily() string {
@@ -9510,7 +11381,7 @@ type BackupReportResponse struct {
 
 func (x *BackupReportResponse) Reset() {
 	*x = BackupReportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9522,7 +11393,7 @@ func (x *BackupReportResponse) String() string {
 func (*BackupReportResponse) ProtoMessage() {}
 
 func (x *BackupReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9535,7 +11406,7 @@ func (x *BackupReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReportResponse.ProtoReflect.Descriptor instead.
 func (*BackupReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{149}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *BackupReportResponse) GetSummary() string {
@@ -9596,7 +11467,7 @@ type BackupScheduleRemoveRequest struct {
 
 func (x *BackupScheduleRemoveRequest) Reset() {
 	*x = BackupScheduleRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9608,7 +11479,7 @@ func (x *BackupScheduleRemoveRequest) String() string {
 func (*BackupScheduleRemoveRequest) ProtoMessage() {}
 
 func (x *BackupScheduleRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9621,7 +11492,7 @@ func (x *BackupScheduleRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleRemoveRequest.ProtoReflect.Descriptor instead.
 func (*BackupScheduleRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{150}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *BackupScheduleRemoveRequest) GetName() string {
@@ -9639,7 +11510,7 @@ type BackupScheduleRemoveResponse struct {
 
 func (x *BackupScheduleRemoveResponse) Reset() {
 	*x = BackupScheduleRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9651,7 +11522,7 @@ func (x *BackupScheduleRemoveResponse) String() string {
 func (*BackupScheduleRemoveResponse) ProtoMessage() {}
 
 func (x *BackupScheduleRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9664,7 +11535,7 @@ func (x *BackupScheduleRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleRemoveResponse.ProtoReflect.Descriptor instead.
 func (*BackupScheduleRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{151}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{176}
 }
 
 // BackupStanding is the backup status of a VM.
@@ -9686,7 +11557,7 @@ type BackupStanding struct {
 
 func (x *BackupStanding) Reset() {
 	*x = BackupStanding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9698,7 +11569,7 @@ func (x *BackupStanding) String() string {
 func (*BackupStanding) ProtoMessage() {}
 
 func (x *BackupStanding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9711,7 +11582,7 @@ func (x *BackupStanding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStanding.ProtoReflect.Descriptor instead.
 func (*BackupStanding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{152}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *BackupStanding) GetMachine() string {
@@ -9792,7 +11663,7 @@ type BackupStatusRequest struct {
 
 func (x *BackupStatusRequest) Reset() {
 	*x = BackupStatusRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9804,7 +11675,7 @@ func (x *BackupStatusRequest) String() string {
 func (*BackupStatusRequest) ProtoMessage() {}
 
 func (x *BackupStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9817,7 +11688,7 @@ func (x *BackupStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatusRequest.ProtoReflect.Descriptor instead.
 func (*BackupStatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{153}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{178}
 }
 
 type BackupStatusResponse struct {
@@ -9829,7 +11700,7 @@ type BackupStatusResponse struct {
 
 func (x *BackupStatusResponse) Reset() {
 	*x = BackupStatusResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9841,7 +11712,7 @@ func (x *BackupStatusResponse) String() string {
 func (*BackupStatusResponse) ProtoMessage() {}
 
 func (x *BackupStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9854,7 +11725,7 @@ func (x *BackupStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatusResponse.ProtoReflect.Descriptor instead.
 func (*BackupStatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{154}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *BackupStatusResponse) GetMachines() []*BackupStanding {
@@ -9890,7 +11761,7 @@ type BackupJobInfo struct {
 
 func (x *BackupJobInfo) Reset() {
 	*x = BackupJobInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9902,7 +11773,7 @@ func (x *BackupJobInfo) String() string {
 func (*BackupJobInfo) ProtoMessage() {}
 
 func (x *BackupJobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9915,7 +11786,7 @@ func (x *BackupJobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupJobInfo.ProtoReflect.Descriptor instead.
 func (*BackupJobInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{155}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *BackupJobInfo) GetId() uint64 {
@@ -10046,7 +11917,7 @@ type TaskListRequest struct {
 
 func (x *TaskListRequest) Reset() {
 	*x = TaskListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10058,7 +11929,7 @@ func (x *TaskListRequest) String() string {
 func (*TaskListRequest) ProtoMessage() {}
 
 func (x *TaskListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10071,7 +11942,7 @@ func (x *TaskListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskListRequest.ProtoReflect.Descriptor instead.
 func (*TaskListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{156}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *TaskListRequest) GetMachine() string {
@@ -10091,7 +11962,7 @@ type TaskListResponse struct {
 
 func (x *TaskListResponse) Reset() {
 	*x = TaskListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10103,7 +11974,7 @@ func (x *TaskListResponse) String() string {
 func (*TaskListResponse) ProtoMessage() {}
 
 func (x *TaskListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10116,7 +11987,7 @@ func (x *TaskListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskListResponse.ProtoReflect.Descriptor instead.
 func (*TaskListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{157}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *TaskListResponse) GetTasks() []*TaskInfo {
@@ -10135,7 +12006,7 @@ type TaskRequest struct {
 
 func (x *TaskRequest) Reset() {
 	*x = TaskRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10147,7 +12018,7 @@ func (x *TaskRequest) String() string {
 func (*TaskRequest) ProtoMessage() {}
 
 func (x *TaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10160,7 +12031,7 @@ func (x *TaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskRequest.ProtoReflect.Descriptor instead.
 func (*TaskRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{158}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *TaskRequest) GetId() uint64 {
@@ -10199,7 +12070,7 @@ type TaskInfo struct {
 
 func (x *TaskInfo) Reset() {
 	*x = TaskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10211,7 +12082,7 @@ func (x *TaskInfo) String() string {
 func (*TaskInfo) ProtoMessage() {}
 
 func (x *TaskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10224,7 +12095,7 @@ func (x *TaskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskInfo.ProtoReflect.Descriptor instead.
 func (*TaskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{159}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *TaskInfo) GetId() uint64 {
@@ -10357,7 +12228,7 @@ type BackupRunRequest struct {
 
 func (x *BackupRunRequest) Reset() {
 	*x = BackupRunRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10369,7 +12240,7 @@ func (x *BackupRunRequest) String() string {
 func (*BackupRunRequest) ProtoMessage() {}
 
 func (x *BackupRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10382,7 +12253,7 @@ func (x *BackupRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRunRequest.ProtoReflect.Descriptor instead.
 func (*BackupRunRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{160}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *BackupRunRequest) GetMachines() []string {
@@ -10416,7 +12287,7 @@ type BackupJobsRequest struct {
 
 func (x *BackupJobsRequest) Reset() {
 	*x = BackupJobsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10428,7 +12299,7 @@ func (x *BackupJobsRequest) String() string {
 func (*BackupJobsRequest) ProtoMessage() {}
 
 func (x *BackupJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10441,7 +12312,7 @@ func (x *BackupJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupJobsRequest.ProtoReflect.Descriptor instead.
 func (*BackupJobsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{161}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *BackupJobsRequest) GetMachine() string {
@@ -10468,7 +12339,7 @@ type BackupJobsResponse struct {
 
 func (x *BackupJobsResponse) Reset() {
 	*x = BackupJobsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10480,7 +12351,7 @@ func (x *BackupJobsResponse) String() string {
 func (*BackupJobsResponse) ProtoMessage() {}
 
 func (x *BackupJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10493,7 +12364,7 @@ func (x *BackupJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupJobsResponse.ProtoReflect.Descriptor instead.
 func (*BackupJobsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{162}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *BackupJobsResponse) GetJobs() []*BackupJobInfo {
@@ -10514,7 +12385,7 @@ type BackupCancelRequest struct {
 
 func (x *BackupCancelRequest) Reset() {
 	*x = BackupCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10526,7 +12397,7 @@ func (x *BackupCancelRequest) String() string {
 func (*BackupCancelRequest) ProtoMessage() {}
 
 func (x *BackupCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10539,7 +12410,7 @@ func (x *BackupCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupCancelRequest.ProtoReflect.Descriptor instead.
 func (*BackupCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{163}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *BackupCancelRequest) GetMachine() string {
@@ -10572,7 +12443,7 @@ type BackupCancelResponse struct {
 
 func (x *BackupCancelResponse) Reset() {
 	*x = BackupCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10584,7 +12455,7 @@ func (x *BackupCancelResponse) String() string {
 func (*BackupCancelResponse) ProtoMessage() {}
 
 func (x *BackupCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10597,7 +12468,7 @@ func (x *BackupCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupCancelResponse.ProtoReflect.Descriptor instead.
 func (*BackupCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{164}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *BackupCancelResponse) GetCancelled() uint32 {
@@ -10615,7 +12486,7 @@ type BackupProgressRequest struct {
 
 func (x *BackupProgressRequest) Reset() {
 	*x = BackupProgressRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10627,7 +12498,7 @@ func (x *BackupProgressRequest) String() string {
 func (*BackupProgressRequest) ProtoMessage() {}
 
 func (x *BackupProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10640,7 +12511,7 @@ func (x *BackupProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupProgressRequest.ProtoReflect.Descriptor instead.
 func (*BackupProgressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{165}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{190}
 }
 
 type BackupProgressResponse struct {
@@ -10652,7 +12523,7 @@ type BackupProgressResponse struct {
 
 func (x *BackupProgressResponse) Reset() {
 	*x = BackupProgressResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10664,7 +12535,7 @@ func (x *BackupProgressResponse) String() string {
 func (*BackupProgressResponse) ProtoMessage() {}
 
 func (x *BackupProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10677,7 +12548,7 @@ func (x *BackupProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupProgressResponse.ProtoReflect.Descriptor instead.
 func (*BackupProgressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{166}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *BackupProgressResponse) GetJobs() []*BackupJobInfo {
@@ -10719,7 +12590,7 @@ type BackupPointInfo struct {
 
 func (x *BackupPointInfo) Reset() {
 	*x = BackupPointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10731,7 +12602,7 @@ func (x *BackupPointInfo) String() string {
 func (*BackupPointInfo) ProtoMessage() {}
 
 func (x *BackupPointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10744,7 +12615,7 @@ func (x *BackupPointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPointInfo.ProtoReflect.Descriptor instead.
 func (*BackupPointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{167}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *BackupPointInfo) GetMachine() string {
@@ -10921,7 +12792,7 @@ type BackupDiskInfo struct {
 
 func (x *BackupDiskInfo) Reset() {
 	*x = BackupDiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10933,7 +12804,7 @@ func (x *BackupDiskInfo) String() string {
 func (*BackupDiskInfo) ProtoMessage() {}
 
 func (x *BackupDiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10946,7 +12817,7 @@ func (x *BackupDiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupDiskInfo.ProtoReflect.Descriptor instead.
 func (*BackupDiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{168}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *BackupDiskInfo) GetName() string {
@@ -10994,7 +12865,7 @@ type BackupListRequest struct {
 
 func (x *BackupListRequest) Reset() {
 	*x = BackupListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11006,7 +12877,7 @@ func (x *BackupListRequest) String() string {
 func (*BackupListRequest) ProtoMessage() {}
 
 func (x *BackupListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11019,7 +12890,7 @@ func (x *BackupListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupListRequest.ProtoReflect.Descriptor instead.
 func (*BackupListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{169}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *BackupListRequest) GetMachine() string {
@@ -11046,7 +12917,7 @@ type BackupListResponse struct {
 
 func (x *BackupListResponse) Reset() {
 	*x = BackupListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11058,7 +12929,7 @@ func (x *BackupListResponse) String() string {
 func (*BackupListResponse) ProtoMessage() {}
 
 func (x *BackupListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11071,7 +12942,7 @@ func (x *BackupListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupListResponse.ProtoReflect.Descriptor instead.
 func (*BackupListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{170}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *BackupListResponse) GetPoints() []*BackupPointInfo {
@@ -11100,7 +12971,7 @@ type BackupChoice struct {
 
 func (x *BackupChoice) Reset() {
 	*x = BackupChoice{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11112,7 +12983,7 @@ func (x *BackupChoice) String() string {
 func (*BackupChoice) ProtoMessage() {}
 
 func (x *BackupChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11125,7 +12996,7 @@ func (x *BackupChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChoice.ProtoReflect.Descriptor instead.
 func (*BackupChoice) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{171}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *BackupChoice) GetMachine() string {
@@ -11158,7 +13029,7 @@ type BackupShowRequest struct {
 
 func (x *BackupShowRequest) Reset() {
 	*x = BackupShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11170,7 +13041,7 @@ func (x *BackupShowRequest) String() string {
 func (*BackupShowRequest) ProtoMessage() {}
 
 func (x *BackupShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11183,7 +13054,7 @@ func (x *BackupShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupShowRequest.ProtoReflect.Descriptor instead.
 func (*BackupShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{172}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *BackupShowRequest) GetPoint() *BackupChoice {
@@ -11203,7 +13074,7 @@ type BackupFetchRequest struct {
 
 func (x *BackupFetchRequest) Reset() {
 	*x = BackupFetchRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11215,7 +13086,7 @@ func (x *BackupFetchRequest) String() string {
 func (*BackupFetchRequest) ProtoMessage() {}
 
 func (x *BackupFetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11228,7 +13099,7 @@ func (x *BackupFetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupFetchRequest.ProtoReflect.Descriptor instead.
 func (*BackupFetchRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{173}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *BackupFetchRequest) GetPoint() *BackupChoice {
@@ -11255,7 +13126,7 @@ type BackupFetchResponse struct {
 
 func (x *BackupFetchResponse) Reset() {
 	*x = BackupFetchResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11267,7 +13138,7 @@ func (x *BackupFetchResponse) String() string {
 func (*BackupFetchResponse) ProtoMessage() {}
 
 func (x *BackupFetchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11280,7 +13151,7 @@ func (x *BackupFetchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupFetchResponse.ProtoReflect.Descriptor instead.
 func (*BackupFetchResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{174}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *BackupFetchResponse) GetArchived() []string {
@@ -11306,7 +13177,7 @@ type BackupRemoveRequest struct {
 
 func (x *BackupRemoveRequest) Reset() {
 	*x = BackupRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11318,7 +13189,7 @@ func (x *BackupRemoveRequest) String() string {
 func (*BackupRemoveRequest) ProtoMessage() {}
 
 func (x *BackupRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11331,7 +13202,7 @@ func (x *BackupRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRemoveRequest.ProtoReflect.Descriptor instead.
 func (*BackupRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{175}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *BackupRemoveRequest) GetPoint() *BackupChoice {
@@ -11355,7 +13226,7 @@ type BackupVerifyRequest struct {
 
 func (x *BackupVerifyRequest) Reset() {
 	*x = BackupVerifyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11367,7 +13238,7 @@ func (x *BackupVerifyRequest) String() string {
 func (*BackupVerifyRequest) ProtoMessage() {}
 
 func (x *BackupVerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11380,7 +13251,7 @@ func (x *BackupVerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupVerifyRequest.ProtoReflect.Descriptor instead.
 func (*BackupVerifyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{176}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *BackupVerifyRequest) GetPoint() *BackupChoice {
@@ -11446,7 +13317,7 @@ type BackupRestoreRequest struct {
 
 func (x *BackupRestoreRequest) Reset() {
 	*x = BackupRestoreRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11458,7 +13329,7 @@ func (x *BackupRestoreRequest) String() string {
 func (*BackupRestoreRequest) ProtoMessage() {}
 
 func (x *BackupRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11471,7 +13342,7 @@ func (x *BackupRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRestoreRequest.ProtoReflect.Descriptor instead.
 func (*BackupRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{177}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *BackupRestoreRequest) GetPoint() *BackupChoice {
@@ -11579,7 +13450,7 @@ type BackupAttachRequest struct {
 
 func (x *BackupAttachRequest) Reset() {
 	*x = BackupAttachRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11591,7 +13462,7 @@ func (x *BackupAttachRequest) String() string {
 func (*BackupAttachRequest) ProtoMessage() {}
 
 func (x *BackupAttachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11604,7 +13475,7 @@ func (x *BackupAttachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupAttachRequest.ProtoReflect.Descriptor instead.
 func (*BackupAttachRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{178}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *BackupAttachRequest) GetPoint() *BackupChoice {
@@ -11663,7 +13534,7 @@ type BackupAttachResponse struct {
 
 func (x *BackupAttachResponse) Reset() {
 	*x = BackupAttachResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11675,7 +13546,7 @@ func (x *BackupAttachResponse) String() string {
 func (*BackupAttachResponse) ProtoMessage() {}
 
 func (x *BackupAttachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11688,7 +13559,7 @@ func (x *BackupAttachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupAttachResponse.ProtoReflect.Descriptor instead.
 func (*BackupAttachResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{179}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *BackupAttachResponse) GetPoint() *BackupPointInfo {
@@ -11746,7 +13617,7 @@ type ImportReadRequest struct {
 
 func (x *ImportReadRequest) Reset() {
 	*x = ImportReadRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11758,7 +13629,7 @@ func (x *ImportReadRequest) String() string {
 func (*ImportReadRequest) ProtoMessage() {}
 
 func (x *ImportReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11771,7 +13642,7 @@ func (x *ImportReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportReadRequest.ProtoReflect.Descriptor instead.
 func (*ImportReadRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{180}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *ImportReadRequest) GetMachine() string {
@@ -11820,7 +13691,7 @@ type ImportReadResponse struct {
 
 func (x *ImportReadResponse) Reset() {
 	*x = ImportReadResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11832,7 +13703,7 @@ func (x *ImportReadResponse) String() string {
 func (*ImportReadResponse) ProtoMessage() {}
 
 func (x *ImportReadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11845,7 +13716,7 @@ func (x *ImportReadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportReadResponse.ProtoReflect.Descriptor instead.
 func (*ImportReadResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{181}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ImportReadResponse) GetContent() []byte {
@@ -11880,7 +13751,7 @@ type EarlyStart struct {
 
 func (x *EarlyStart) Reset() {
 	*x = EarlyStart{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11892,7 +13763,7 @@ func (x *EarlyStart) String() string {
 func (*EarlyStart) ProtoMessage() {}
 
 func (x *EarlyStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11905,7 +13776,7 @@ func (x *EarlyStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyStart.ProtoReflect.Descriptor instead.
 func (*EarlyStart) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{182}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *EarlyStart) GetBandwidth() int64 {
@@ -11932,7 +13803,7 @@ type BackupUnlockRequest struct {
 
 func (x *BackupUnlockRequest) Reset() {
 	*x = BackupUnlockRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11944,7 +13815,7 @@ func (x *BackupUnlockRequest) String() string {
 func (*BackupUnlockRequest) ProtoMessage() {}
 
 func (x *BackupUnlockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11957,7 +13828,7 @@ func (x *BackupUnlockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupUnlockRequest.ProtoReflect.Descriptor instead.
 func (*BackupUnlockRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{183}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *BackupUnlockRequest) GetMachine() string {
@@ -11982,7 +13853,7 @@ type BackupUnlockResponse struct {
 
 func (x *BackupUnlockResponse) Reset() {
 	*x = BackupUnlockResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11994,7 +13865,7 @@ func (x *BackupUnlockResponse) String() string {
 func (*BackupUnlockResponse) ProtoMessage() {}
 
 func (x *BackupUnlockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12007,7 +13878,7 @@ func (x *BackupUnlockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupUnlockResponse.ProtoReflect.Descriptor instead.
 func (*BackupUnlockResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{184}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{209}
 }
 
 // BackupUpdate is the progress of a verification or restore.
@@ -12038,7 +13909,7 @@ type BackupUpdate struct {
 
 func (x *BackupUpdate) Reset() {
 	*x = BackupUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12050,7 +13921,7 @@ func (x *BackupUpdate) String() string {
 func (*BackupUpdate) ProtoMessage() {}
 
 func (x *BackupUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12063,7 +13934,7 @@ func (x *BackupUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupUpdate.ProtoReflect.Descriptor instead.
 func (*BackupUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{185}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *BackupUpdate) GetPhase() string {
@@ -12208,7 +14079,7 @@ type FenceNowRequest struct {
 
 func (x *FenceNowRequest) Reset() {
 	*x = FenceNowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12220,7 +14091,7 @@ func (x *FenceNowRequest) String() string {
 func (*FenceNowRequest) ProtoMessage() {}
 
 func (x *FenceNowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12233,7 +14104,7 @@ func (x *FenceNowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceNowRequest.ProtoReflect.Descriptor instead.
 func (*FenceNowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{186}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *FenceNowRequest) GetNode() string {
@@ -12253,7 +14124,7 @@ type FenceNowResponse struct {
 
 func (x *FenceNowResponse) Reset() {
 	*x = FenceNowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12265,7 +14136,7 @@ func (x *FenceNowResponse) String() string {
 func (*FenceNowResponse) ProtoMessage() {}
 
 func (x *FenceNowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12278,7 +14149,7 @@ func (x *FenceNowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceNowResponse.ProtoReflect.Descriptor instead.
 func (*FenceNowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{187}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *FenceNowResponse) GetNode() string {
@@ -12304,7 +14175,7 @@ type TestPowerRequest struct {
 
 func (x *TestPowerRequest) Reset() {
 	*x = TestPowerRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12316,7 +14187,7 @@ func (x *TestPowerRequest) String() string {
 func (*TestPowerRequest) ProtoMessage() {}
 
 func (x *TestPowerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12329,7 +14200,7 @@ func (x *TestPowerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPowerRequest.ProtoReflect.Descriptor instead.
 func (*TestPowerRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{188}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *TestPowerRequest) GetNodes() []uint64 {
@@ -12348,7 +14219,7 @@ type TestPowerResponse struct {
 
 func (x *TestPowerResponse) Reset() {
 	*x = TestPowerResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12360,7 +14231,7 @@ func (x *TestPowerResponse) String() string {
 func (*TestPowerResponse) ProtoMessage() {}
 
 func (x *TestPowerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12373,7 +14244,7 @@ func (x *TestPowerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPowerResponse.ProtoReflect.Descriptor instead.
 func (*TestPowerResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{189}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *TestPowerResponse) GetResults() []*PowerState {
@@ -12392,7 +14263,7 @@ type QuarantineClearRequest struct {
 
 func (x *QuarantineClearRequest) Reset() {
 	*x = QuarantineClearRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12404,7 +14275,7 @@ func (x *QuarantineClearRequest) String() string {
 func (*QuarantineClearRequest) ProtoMessage() {}
 
 func (x *QuarantineClearRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12417,7 +14288,7 @@ func (x *QuarantineClearRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineClearRequest.ProtoReflect.Descriptor instead.
 func (*QuarantineClearRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{190}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *QuarantineClearRequest) GetNode() string {
@@ -12436,7 +14307,7 @@ type QuarantineClearResponse struct {
 
 func (x *QuarantineClearResponse) Reset() {
 	*x = QuarantineClearResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12448,7 +14319,7 @@ func (x *QuarantineClearResponse) String() string {
 func (*QuarantineClearResponse) ProtoMessage() {}
 
 func (x *QuarantineClearResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12461,7 +14332,7 @@ func (x *QuarantineClearResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineClearResponse.ProtoReflect.Descriptor instead.
 func (*QuarantineClearResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{191}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *QuarantineClearResponse) GetNode() string {
@@ -12482,7 +14353,7 @@ type ShutdownRequest struct {
 
 func (x *ShutdownRequest) Reset() {
 	*x = ShutdownRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12494,7 +14365,7 @@ func (x *ShutdownRequest) String() string {
 func (*ShutdownRequest) ProtoMessage() {}
 
 func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12507,7 +14378,7 @@ func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownRequest.ProtoReflect.Descriptor instead.
 func (*ShutdownRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{192}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *ShutdownRequest) GetStop() bool {
@@ -12540,7 +14411,7 @@ type ShutdownResponse struct {
 
 func (x *ShutdownResponse) Reset() {
 	*x = ShutdownResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12552,7 +14423,7 @@ func (x *ShutdownResponse) String() string {
 func (*ShutdownResponse) ProtoMessage() {}
 
 func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12565,7 +14436,7 @@ func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownResponse.ProtoReflect.Descriptor instead.
 func (*ShutdownResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{193}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *ShutdownResponse) GetShutdown() *ShutdownInfo {
@@ -12583,7 +14454,7 @@ type ShutdownCancelRequest struct {
 
 func (x *ShutdownCancelRequest) Reset() {
 	*x = ShutdownCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12595,7 +14466,7 @@ func (x *ShutdownCancelRequest) String() string {
 func (*ShutdownCancelRequest) ProtoMessage() {}
 
 func (x *ShutdownCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12608,7 +14479,7 @@ func (x *ShutdownCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownCancelRequest.ProtoReflect.Descriptor instead.
 func (*ShutdownCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{194}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{219}
 }
 
 type ShutdownCancelResponse struct {
@@ -12619,7 +14490,7 @@ type ShutdownCancelResponse struct {
 
 func (x *ShutdownCancelResponse) Reset() {
 	*x = ShutdownCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12631,7 +14502,7 @@ func (x *ShutdownCancelResponse) String() string {
 func (*ShutdownCancelResponse) ProtoMessage() {}
 
 func (x *ShutdownCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12644,7 +14515,7 @@ func (x *ShutdownCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownCancelResponse.ProtoReflect.Descriptor instead.
 func (*ShutdownCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{195}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{220}
 }
 
 type ShutdownInfo struct {
@@ -12663,7 +14534,7 @@ type ShutdownInfo struct {
 
 func (x *ShutdownInfo) Reset() {
 	*x = ShutdownInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12675,7 +14546,7 @@ func (x *ShutdownInfo) String() string {
 func (*ShutdownInfo) ProtoMessage() {}
 
 func (x *ShutdownInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12688,7 +14559,7 @@ func (x *ShutdownInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownInfo.ProtoReflect.Descriptor instead.
 func (*ShutdownInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{196}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *ShutdownInfo) GetState() string {
@@ -12756,7 +14627,7 @@ type ShutdownPlanRequest struct {
 
 func (x *ShutdownPlanRequest) Reset() {
 	*x = ShutdownPlanRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12768,7 +14639,7 @@ func (x *ShutdownPlanRequest) String() string {
 func (*ShutdownPlanRequest) ProtoMessage() {}
 
 func (x *ShutdownPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12781,7 +14652,7 @@ func (x *ShutdownPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownPlanRequest.ProtoReflect.Descriptor instead.
 func (*ShutdownPlanRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{197}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *ShutdownPlanRequest) GetStop() bool {
@@ -12804,7 +14675,7 @@ type ShutdownPlanResponse struct {
 
 func (x *ShutdownPlanResponse) Reset() {
 	*x = ShutdownPlanResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12816,7 +14687,7 @@ func (x *ShutdownPlanResponse) String() string {
 func (*ShutdownPlanResponse) ProtoMessage() {}
 
 func (x *ShutdownPlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12829,7 +14700,7 @@ func (x *ShutdownPlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownPlanResponse.ProtoReflect.Descriptor instead.
 func (*ShutdownPlanResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{198}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *ShutdownPlanResponse) GetWaves() []*ShutdownWave {
@@ -12880,7 +14751,7 @@ type ShutdownWave struct {
 
 func (x *ShutdownWave) Reset() {
 	*x = ShutdownWave{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12892,7 +14763,7 @@ func (x *ShutdownWave) String() string {
 func (*ShutdownWave) ProtoMessage() {}
 
 func (x *ShutdownWave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12905,7 +14776,7 @@ func (x *ShutdownWave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownWave.ProtoReflect.Descriptor instead.
 func (*ShutdownWave) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{199}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *ShutdownWave) GetSaved() []string {
@@ -12946,7 +14817,7 @@ type DisarmRequest struct {
 
 func (x *DisarmRequest) Reset() {
 	*x = DisarmRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12958,7 +14829,7 @@ func (x *DisarmRequest) String() string {
 func (*DisarmRequest) ProtoMessage() {}
 
 func (x *DisarmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12971,7 +14842,7 @@ func (x *DisarmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmRequest.ProtoReflect.Descriptor instead.
 func (*DisarmRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{200}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *DisarmRequest) GetForMs() int64 {
@@ -12997,7 +14868,7 @@ type DisarmResponse struct {
 
 func (x *DisarmResponse) Reset() {
 	*x = DisarmResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13009,7 +14880,7 @@ func (x *DisarmResponse) String() string {
 func (*DisarmResponse) ProtoMessage() {}
 
 func (x *DisarmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13022,7 +14893,7 @@ func (x *DisarmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmResponse.ProtoReflect.Descriptor instead.
 func (*DisarmResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{201}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *DisarmResponse) GetDisarmed() *DisarmInfo {
@@ -13043,7 +14914,7 @@ type DisarmInfo struct {
 
 func (x *DisarmInfo) Reset() {
 	*x = DisarmInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13055,7 +14926,7 @@ func (x *DisarmInfo) String() string {
 func (*DisarmInfo) ProtoMessage() {}
 
 func (x *DisarmInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13068,7 +14939,7 @@ func (x *DisarmInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmInfo.ProtoReflect.Descriptor instead.
 func (*DisarmInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{202}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *DisarmInfo) GetLeftMs() int64 {
@@ -13100,7 +14971,7 @@ type ArmRequest struct {
 
 func (x *ArmRequest) Reset() {
 	*x = ArmRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13112,7 +14983,7 @@ func (x *ArmRequest) String() string {
 func (*ArmRequest) ProtoMessage() {}
 
 func (x *ArmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13125,7 +14996,7 @@ func (x *ArmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArmRequest.ProtoReflect.Descriptor instead.
 func (*ArmRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{203}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{228}
 }
 
 type ArmResponse struct {
@@ -13136,7 +15007,7 @@ type ArmResponse struct {
 
 func (x *ArmResponse) Reset() {
 	*x = ArmResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13148,7 +15019,7 @@ func (x *ArmResponse) String() string {
 func (*ArmResponse) ProtoMessage() {}
 
 func (x *ArmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13161,7 +15032,7 @@ func (x *ArmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArmResponse.ProtoReflect.Descriptor instead.
 func (*ArmResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{204}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{229}
 }
 
 type StatusRequest struct {
@@ -13172,7 +15043,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13184,7 +15055,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13197,7 +15068,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{205}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{230}
 }
 
 type StatusResponse struct {
@@ -13238,7 +15109,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13250,7 +15121,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13263,7 +15134,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{206}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *StatusResponse) GetCluster() *ClusterInfo {
@@ -13476,7 +15347,7 @@ type PromiseInfo struct {
 
 func (x *PromiseInfo) Reset() {
 	*x = PromiseInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13488,7 +15359,7 @@ func (x *PromiseInfo) String() string {
 func (*PromiseInfo) ProtoMessage() {}
 
 func (x *PromiseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13501,7 +15372,7 @@ func (x *PromiseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromiseInfo.ProtoReflect.Descriptor instead.
 func (*PromiseInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{207}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *PromiseInfo) GetName() string {
@@ -13551,7 +15422,7 @@ type NoticeInfo struct {
 
 func (x *NoticeInfo) Reset() {
 	*x = NoticeInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13563,7 +15434,7 @@ func (x *NoticeInfo) String() string {
 func (*NoticeInfo) ProtoMessage() {}
 
 func (x *NoticeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13576,7 +15447,7 @@ func (x *NoticeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeInfo.ProtoReflect.Descriptor instead.
 func (*NoticeInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{208}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *NoticeInfo) GetText() string {
@@ -13615,7 +15486,7 @@ type FindingInfo struct {
 
 func (x *FindingInfo) Reset() {
 	*x = FindingInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13627,7 +15498,7 @@ func (x *FindingInfo) String() string {
 func (*FindingInfo) ProtoMessage() {}
 
 func (x *FindingInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13640,7 +15511,7 @@ func (x *FindingInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingInfo.ProtoReflect.Descriptor instead.
 func (*FindingInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{209}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *FindingInfo) GetPromise() string {
@@ -13698,7 +15569,7 @@ type AcknowledgementInfo struct {
 
 func (x *AcknowledgementInfo) Reset() {
 	*x = AcknowledgementInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13710,7 +15581,7 @@ func (x *AcknowledgementInfo) String() string {
 func (*AcknowledgementInfo) ProtoMessage() {}
 
 func (x *AcknowledgementInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13723,7 +15594,7 @@ func (x *AcknowledgementInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgementInfo.ProtoReflect.Descriptor instead.
 func (*AcknowledgementInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{210}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *AcknowledgementInfo) GetProblem() string {
@@ -13770,7 +15641,7 @@ type SanPathInfo struct {
 
 func (x *SanPathInfo) Reset() {
 	*x = SanPathInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13782,7 +15653,7 @@ func (x *SanPathInfo) String() string {
 func (*SanPathInfo) ProtoMessage() {}
 
 func (x *SanPathInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13795,7 +15666,7 @@ func (x *SanPathInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanPathInfo.ProtoReflect.Descriptor instead.
 func (*SanPathInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{211}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *SanPathInfo) GetNode() string {
@@ -13866,7 +15737,7 @@ type ProblemInfo struct {
 
 func (x *ProblemInfo) Reset() {
 	*x = ProblemInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13878,7 +15749,7 @@ func (x *ProblemInfo) String() string {
 func (*ProblemInfo) ProtoMessage() {}
 
 func (x *ProblemInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13891,7 +15762,7 @@ func (x *ProblemInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemInfo.ProtoReflect.Descriptor instead.
 func (*ProblemInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{212}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *ProblemInfo) GetSeverity() string {
@@ -13989,7 +15860,7 @@ type GroupSetRequest struct {
 
 func (x *GroupSetRequest) Reset() {
 	*x = GroupSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14001,7 +15872,7 @@ func (x *GroupSetRequest) String() string {
 func (*GroupSetRequest) ProtoMessage() {}
 
 func (x *GroupSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14014,7 +15885,7 @@ func (x *GroupSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSetRequest.ProtoReflect.Descriptor instead.
 func (*GroupSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{213}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *GroupSetRequest) GetName() string {
@@ -14138,7 +16009,7 @@ type GroupNames struct {
 
 func (x *GroupNames) Reset() {
 	*x = GroupNames{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14150,7 +16021,7 @@ func (x *GroupNames) String() string {
 func (*GroupNames) ProtoMessage() {}
 
 func (x *GroupNames) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14163,7 +16034,7 @@ func (x *GroupNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupNames.ProtoReflect.Descriptor instead.
 func (*GroupNames) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{214}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *GroupNames) GetNames() []string {
@@ -14182,7 +16053,7 @@ type NodeNames struct {
 
 func (x *NodeNames) Reset() {
 	*x = NodeNames{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14194,7 +16065,7 @@ func (x *NodeNames) String() string {
 func (*NodeNames) ProtoMessage() {}
 
 func (x *NodeNames) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14207,7 +16078,7 @@ func (x *NodeNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeNames.ProtoReflect.Descriptor instead.
 func (*NodeNames) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{215}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *NodeNames) GetNames() []string {
@@ -14226,7 +16097,7 @@ type GroupSetResponse struct {
 
 func (x *GroupSetResponse) Reset() {
 	*x = GroupSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14238,7 +16109,7 @@ func (x *GroupSetResponse) String() string {
 func (*GroupSetResponse) ProtoMessage() {}
 
 func (x *GroupSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14251,7 +16122,7 @@ func (x *GroupSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSetResponse.ProtoReflect.Descriptor instead.
 func (*GroupSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{216}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *GroupSetResponse) GetGroup() *GroupInfo {
@@ -14270,7 +16141,7 @@ type RuleSetRequest struct {
 
 func (x *RuleSetRequest) Reset() {
 	*x = RuleSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14282,7 +16153,7 @@ func (x *RuleSetRequest) String() string {
 func (*RuleSetRequest) ProtoMessage() {}
 
 func (x *RuleSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14295,7 +16166,7 @@ func (x *RuleSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSetRequest.ProtoReflect.Descriptor instead.
 func (*RuleSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{217}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *RuleSetRequest) GetRule() *RuleInfo {
@@ -14314,7 +16185,7 @@ type RuleSetResponse struct {
 
 func (x *RuleSetResponse) Reset() {
 	*x = RuleSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14326,7 +16197,7 @@ func (x *RuleSetResponse) String() string {
 func (*RuleSetResponse) ProtoMessage() {}
 
 func (x *RuleSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14339,7 +16210,7 @@ func (x *RuleSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSetResponse.ProtoReflect.Descriptor instead.
 func (*RuleSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{218}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *RuleSetResponse) GetRule() *RuleInfo {
@@ -14358,7 +16229,7 @@ type RuleRemoveRequest struct {
 
 func (x *RuleRemoveRequest) Reset() {
 	*x = RuleRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14370,7 +16241,7 @@ func (x *RuleRemoveRequest) String() string {
 func (*RuleRemoveRequest) ProtoMessage() {}
 
 func (x *RuleRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14383,7 +16254,7 @@ func (x *RuleRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleRemoveRequest.ProtoReflect.Descriptor instead.
 func (*RuleRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{219}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *RuleRemoveRequest) GetName() string {
@@ -14401,7 +16272,7 @@ type RuleRemoveResponse struct {
 
 func (x *RuleRemoveResponse) Reset() {
 	*x = RuleRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14413,7 +16284,7 @@ func (x *RuleRemoveResponse) String() string {
 func (*RuleRemoveResponse) ProtoMessage() {}
 
 func (x *RuleRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14426,7 +16297,7 @@ func (x *RuleRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleRemoveResponse.ProtoReflect.Descriptor instead.
 func (*RuleRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{220}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{245}
 }
 
 type ExplainRequest struct {
@@ -14438,7 +16309,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14450,7 +16321,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14463,7 +16334,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{221}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *ExplainRequest) GetGroup() string {
@@ -14488,7 +16359,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14500,7 +16371,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14513,7 +16384,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{222}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *ExplainResponse) GetGroup() *GroupInfo {
@@ -14576,7 +16447,7 @@ type NodeVerdict struct {
 
 func (x *NodeVerdict) Reset() {
 	*x = NodeVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14588,7 +16459,7 @@ func (x *NodeVerdict) String() string {
 func (*NodeVerdict) ProtoMessage() {}
 
 func (x *NodeVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14601,7 +16472,7 @@ func (x *NodeVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVerdict.ProtoReflect.Descriptor instead.
 func (*NodeVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{223}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *NodeVerdict) GetNode() string {
@@ -14634,7 +16505,7 @@ type PlanRequest struct {
 
 func (x *PlanRequest) Reset() {
 	*x = PlanRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14646,7 +16517,7 @@ func (x *PlanRequest) String() string {
 func (*PlanRequest) ProtoMessage() {}
 
 func (x *PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14659,7 +16530,7 @@ func (x *PlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanRequest.ProtoReflect.Descriptor instead.
 func (*PlanRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{224}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *PlanRequest) GetLost() []string {
@@ -14680,7 +16551,7 @@ type PlanResponse struct {
 
 func (x *PlanResponse) Reset() {
 	*x = PlanResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14692,7 +16563,7 @@ func (x *PlanResponse) String() string {
 func (*PlanResponse) ProtoMessage() {}
 
 func (x *PlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14705,7 +16576,7 @@ func (x *PlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanResponse.ProtoReflect.Descriptor instead.
 func (*PlanResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{225}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *PlanResponse) GetItems() []*PlanItem {
@@ -14744,7 +16615,7 @@ type PlanItem struct {
 
 func (x *PlanItem) Reset() {
 	*x = PlanItem{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14756,7 +16627,7 @@ func (x *PlanItem) String() string {
 func (*PlanItem) ProtoMessage() {}
 
 func (x *PlanItem) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14769,7 +16640,7 @@ func (x *PlanItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanItem.ProtoReflect.Descriptor instead.
 func (*PlanItem) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{226}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *PlanItem) GetName() string {
@@ -14836,7 +16707,7 @@ type VirtualNetworkInfo struct {
 
 func (x *VirtualNetworkInfo) Reset() {
 	*x = VirtualNetworkInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14848,7 +16719,7 @@ func (x *VirtualNetworkInfo) String() string {
 func (*VirtualNetworkInfo) ProtoMessage() {}
 
 func (x *VirtualNetworkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14861,7 +16732,7 @@ func (x *VirtualNetworkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkInfo.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{227}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *VirtualNetworkInfo) GetName() string {
@@ -14919,7 +16790,7 @@ type VirtualNetworkNode struct {
 
 func (x *VirtualNetworkNode) Reset() {
 	*x = VirtualNetworkNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14931,7 +16802,7 @@ func (x *VirtualNetworkNode) String() string {
 func (*VirtualNetworkNode) ProtoMessage() {}
 
 func (x *VirtualNetworkNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14944,7 +16815,7 @@ func (x *VirtualNetworkNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkNode.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{228}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *VirtualNetworkNode) GetNode() string {
@@ -14996,7 +16867,7 @@ type VirtualNetworkSetRequest struct {
 
 func (x *VirtualNetworkSetRequest) Reset() {
 	*x = VirtualNetworkSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15008,7 +16879,7 @@ func (x *VirtualNetworkSetRequest) String() string {
 func (*VirtualNetworkSetRequest) ProtoMessage() {}
 
 func (x *VirtualNetworkSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15021,7 +16892,7 @@ func (x *VirtualNetworkSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSetRequest.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{229}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *VirtualNetworkSetRequest) GetName() string {
@@ -15075,7 +16946,7 @@ type VirtualNetworkSetResponse struct {
 
 func (x *VirtualNetworkSetResponse) Reset() {
 	*x = VirtualNetworkSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15087,7 +16958,7 @@ func (x *VirtualNetworkSetResponse) String() string {
 func (*VirtualNetworkSetResponse) ProtoMessage() {}
 
 func (x *VirtualNetworkSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15100,7 +16971,7 @@ func (x *VirtualNetworkSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSetResponse.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{230}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *VirtualNetworkSetResponse) GetNetwork() *VirtualNetworkInfo {
@@ -15119,7 +16990,7 @@ type VirtualNetworkRemoveRequest struct {
 
 func (x *VirtualNetworkRemoveRequest) Reset() {
 	*x = VirtualNetworkRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15131,7 +17002,7 @@ func (x *VirtualNetworkRemoveRequest) String() string {
 func (*VirtualNetworkRemoveRequest) ProtoMessage() {}
 
 func (x *VirtualNetworkRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15144,7 +17015,7 @@ func (x *VirtualNetworkRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemoveRequest.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{231}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *VirtualNetworkRemoveRequest) GetName() string {
@@ -15162,7 +17033,7 @@ type VirtualNetworkRemoveResponse struct {
 
 func (x *VirtualNetworkRemoveResponse) Reset() {
 	*x = VirtualNetworkRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15174,7 +17045,7 @@ func (x *VirtualNetworkRemoveResponse) String() string {
 func (*VirtualNetworkRemoveResponse) ProtoMessage() {}
 
 func (x *VirtualNetworkRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15187,7 +17058,7 @@ func (x *VirtualNetworkRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemoveResponse.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{232}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{257}
 }
 
 type NetworkInfo struct {
@@ -15207,7 +17078,7 @@ type NetworkInfo struct {
 
 func (x *NetworkInfo) Reset() {
 	*x = NetworkInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15219,7 +17090,7 @@ func (x *NetworkInfo) String() string {
 func (*NetworkInfo) ProtoMessage() {}
 
 func (x *NetworkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15232,7 +17103,7 @@ func (x *NetworkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkInfo.ProtoReflect.Descriptor instead.
 func (*NetworkInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{233}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *NetworkInfo) GetName() string {
@@ -15308,7 +17179,7 @@ type NetworkAddress struct {
 
 func (x *NetworkAddress) Reset() {
 	*x = NetworkAddress{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15320,7 +17191,7 @@ func (x *NetworkAddress) String() string {
 func (*NetworkAddress) ProtoMessage() {}
 
 func (x *NetworkAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15333,7 +17204,7 @@ func (x *NetworkAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkAddress.ProtoReflect.Descriptor instead.
 func (*NetworkAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{234}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *NetworkAddress) GetNode() string {
@@ -15361,7 +17232,7 @@ type ClusterSetRequest struct {
 
 func (x *ClusterSetRequest) Reset() {
 	*x = ClusterSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15373,7 +17244,7 @@ func (x *ClusterSetRequest) String() string {
 func (*ClusterSetRequest) ProtoMessage() {}
 
 func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15386,7 +17257,7 @@ func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{235}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *ClusterSetRequest) GetIp() string {
@@ -15419,7 +17290,7 @@ type ClusterSetResponse struct {
 
 func (x *ClusterSetResponse) Reset() {
 	*x = ClusterSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15431,7 +17302,7 @@ func (x *ClusterSetResponse) String() string {
 func (*ClusterSetResponse) ProtoMessage() {}
 
 func (x *ClusterSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15444,7 +17315,7 @@ func (x *ClusterSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetResponse.ProtoReflect.Descriptor instead.
 func (*ClusterSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{236}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *ClusterSetResponse) GetCluster() *ClusterInfo {
@@ -15462,7 +17333,7 @@ type ClusterCpuRequest struct {
 
 func (x *ClusterCpuRequest) Reset() {
 	*x = ClusterCpuRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15474,7 +17345,7 @@ func (x *ClusterCpuRequest) String() string {
 func (*ClusterCpuRequest) ProtoMessage() {}
 
 func (x *ClusterCpuRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15487,7 +17358,7 @@ func (x *ClusterCpuRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuRequest.ProtoReflect.Descriptor instead.
 func (*ClusterCpuRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{237}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{262}
 }
 
 type ClusterCpuSetRequest struct {
@@ -15500,7 +17371,7 @@ type ClusterCpuSetRequest struct {
 
 func (x *ClusterCpuSetRequest) Reset() {
 	*x = ClusterCpuSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15512,7 +17383,7 @@ func (x *ClusterCpuSetRequest) String() string {
 func (*ClusterCpuSetRequest) ProtoMessage() {}
 
 func (x *ClusterCpuSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15525,7 +17396,7 @@ func (x *ClusterCpuSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterCpuSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{238}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *ClusterCpuSetRequest) GetModel() string {
@@ -15558,7 +17429,7 @@ type ClusterCpuResponse struct {
 
 func (x *ClusterCpuResponse) Reset() {
 	*x = ClusterCpuResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15570,7 +17441,7 @@ func (x *ClusterCpuResponse) String() string {
 func (*ClusterCpuResponse) ProtoMessage() {}
 
 func (x *ClusterCpuResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15583,7 +17454,7 @@ func (x *ClusterCpuResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuResponse.ProtoReflect.Descriptor instead.
 func (*ClusterCpuResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{239}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *ClusterCpuResponse) GetModel() string {
@@ -15659,7 +17530,7 @@ type CpuNode struct {
 
 func (x *CpuNode) Reset() {
 	*x = CpuNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15671,7 +17542,7 @@ func (x *CpuNode) String() string {
 func (*CpuNode) ProtoMessage() {}
 
 func (x *CpuNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15684,7 +17555,7 @@ func (x *CpuNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuNode.ProtoReflect.Descriptor instead.
 func (*CpuNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{240}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *CpuNode) GetName() string {
@@ -15764,7 +17635,7 @@ type CpuMachine struct {
 
 func (x *CpuMachine) Reset() {
 	*x = CpuMachine{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15776,7 +17647,7 @@ func (x *CpuMachine) String() string {
 func (*CpuMachine) ProtoMessage() {}
 
 func (x *CpuMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15789,7 +17660,7 @@ func (x *CpuMachine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuMachine.ProtoReflect.Descriptor instead.
 func (*CpuMachine) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{241}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *CpuMachine) GetName() string {
@@ -15842,7 +17713,7 @@ type ClusterUpgradeRequest struct {
 
 func (x *ClusterUpgradeRequest) Reset() {
 	*x = ClusterUpgradeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15854,7 +17725,7 @@ func (x *ClusterUpgradeRequest) String() string {
 func (*ClusterUpgradeRequest) ProtoMessage() {}
 
 func (x *ClusterUpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15867,7 +17738,7 @@ func (x *ClusterUpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgradeRequest.ProtoReflect.Descriptor instead.
 func (*ClusterUpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{242}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{267}
 }
 
 type ClusterUpgradeResponse struct {
@@ -15880,7 +17751,7 @@ type ClusterUpgradeResponse struct {
 
 func (x *ClusterUpgradeResponse) Reset() {
 	*x = ClusterUpgradeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15892,7 +17763,7 @@ func (x *ClusterUpgradeResponse) String() string {
 func (*ClusterUpgradeResponse) ProtoMessage() {}
 
 func (x *ClusterUpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15905,7 +17776,7 @@ func (x *ClusterUpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgradeResponse.ProtoReflect.Descriptor instead.
 func (*ClusterUpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{243}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *ClusterUpgradeResponse) GetFrom() uint32 {
@@ -15931,7 +17802,7 @@ type ClusterBackupRequest struct {
 
 func (x *ClusterBackupRequest) Reset() {
 	*x = ClusterBackupRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15943,7 +17814,7 @@ func (x *ClusterBackupRequest) String() string {
 func (*ClusterBackupRequest) ProtoMessage() {}
 
 func (x *ClusterBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15956,7 +17827,7 @@ func (x *ClusterBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBackupRequest.ProtoReflect.Descriptor instead.
 func (*ClusterBackupRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{244}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *ClusterBackupRequest) GetPassphrase() string {
@@ -15975,7 +17846,7 @@ type ClusterBackupResponse struct {
 
 func (x *ClusterBackupResponse) Reset() {
 	*x = ClusterBackupResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15987,7 +17858,7 @@ func (x *ClusterBackupResponse) String() string {
 func (*ClusterBackupResponse) ProtoMessage() {}
 
 func (x *ClusterBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16000,7 +17871,7 @@ func (x *ClusterBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBackupResponse.ProtoReflect.Descriptor instead.
 func (*ClusterBackupResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{245}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *ClusterBackupResponse) GetFile() []byte {
@@ -16023,7 +17894,7 @@ type ClusterRestoreRequest struct {
 
 func (x *ClusterRestoreRequest) Reset() {
 	*x = ClusterRestoreRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16035,7 +17906,7 @@ func (x *ClusterRestoreRequest) String() string {
 func (*ClusterRestoreRequest) ProtoMessage() {}
 
 func (x *ClusterRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16048,7 +17919,7 @@ func (x *ClusterRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRestoreRequest.ProtoReflect.Descriptor instead.
 func (*ClusterRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{246}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *ClusterRestoreRequest) GetFile() []byte {
@@ -16095,7 +17966,7 @@ type ClusterDestroyRequest struct {
 
 func (x *ClusterDestroyRequest) Reset() {
 	*x = ClusterDestroyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16107,7 +17978,7 @@ func (x *ClusterDestroyRequest) String() string {
 func (*ClusterDestroyRequest) ProtoMessage() {}
 
 func (x *ClusterDestroyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16120,7 +17991,7 @@ func (x *ClusterDestroyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterDestroyRequest.ProtoReflect.Descriptor instead.
 func (*ClusterDestroyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{247}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *ClusterDestroyRequest) GetName() string {
@@ -16139,7 +18010,7 @@ type ConfigExportRequest struct {
 
 func (x *ConfigExportRequest) Reset() {
 	*x = ConfigExportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16151,7 +18022,7 @@ func (x *ConfigExportRequest) String() string {
 func (*ConfigExportRequest) ProtoMessage() {}
 
 func (x *ConfigExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16164,7 +18035,7 @@ func (x *ConfigExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigExportRequest.ProtoReflect.Descriptor instead.
 func (*ConfigExportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{248}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *ConfigExportRequest) GetUser() string {
@@ -16188,7 +18059,7 @@ type ConfigExportResponse struct {
 
 func (x *ConfigExportResponse) Reset() {
 	*x = ConfigExportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16200,7 +18071,7 @@ func (x *ConfigExportResponse) String() string {
 func (*ConfigExportResponse) ProtoMessage() {}
 
 func (x *ConfigExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16213,7 +18084,7 @@ func (x *ConfigExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigExportResponse.ProtoReflect.Descriptor instead.
 func (*ConfigExportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{249}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *ConfigExportResponse) GetCluster() string {
@@ -16271,7 +18142,7 @@ type UserAddRequest struct {
 
 func (x *UserAddRequest) Reset() {
 	*x = UserAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16283,7 +18154,7 @@ func (x *UserAddRequest) String() string {
 func (*UserAddRequest) ProtoMessage() {}
 
 func (x *UserAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16296,7 +18167,7 @@ func (x *UserAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserAddRequest.ProtoReflect.Descriptor instead.
 func (*UserAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{250}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *UserAddRequest) GetUser() string {
@@ -16329,7 +18200,7 @@ type UserRenewRequest struct {
 
 func (x *UserRenewRequest) Reset() {
 	*x = UserRenewRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16341,7 +18212,7 @@ func (x *UserRenewRequest) String() string {
 func (*UserRenewRequest) ProtoMessage() {}
 
 func (x *UserRenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16354,7 +18225,7 @@ func (x *UserRenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserRenewRequest.ProtoReflect.Descriptor instead.
 func (*UserRenewRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{251}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *UserRenewRequest) GetSigningRequest() []byte {
@@ -16374,7 +18245,7 @@ type UserRenewResponse struct {
 
 func (x *UserRenewResponse) Reset() {
 	*x = UserRenewResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16386,7 +18257,7 @@ func (x *UserRenewResponse) String() string {
 func (*UserRenewResponse) ProtoMessage() {}
 
 func (x *UserRenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16399,7 +18270,7 @@ func (x *UserRenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserRenewResponse.ProtoReflect.Descriptor instead.
 func (*UserRenewResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{252}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *UserRenewResponse) GetCertificate() []byte {
@@ -16426,7 +18297,7 @@ type GrantInfo struct {
 
 func (x *GrantInfo) Reset() {
 	*x = GrantInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16438,7 +18309,7 @@ func (x *GrantInfo) String() string {
 func (*GrantInfo) ProtoMessage() {}
 
 func (x *GrantInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16451,7 +18322,7 @@ func (x *GrantInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantInfo.ProtoReflect.Descriptor instead.
 func (*GrantInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{253}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *GrantInfo) GetRole() string {
@@ -16486,7 +18357,7 @@ type AccountInfo struct {
 
 func (x *AccountInfo) Reset() {
 	*x = AccountInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16498,7 +18369,7 @@ func (x *AccountInfo) String() string {
 func (*AccountInfo) ProtoMessage() {}
 
 func (x *AccountInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16511,7 +18382,7 @@ func (x *AccountInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountInfo.ProtoReflect.Descriptor instead.
 func (*AccountInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{254}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *AccountInfo) GetName() string {
@@ -16592,7 +18463,7 @@ type AccountListRequest struct {
 
 func (x *AccountListRequest) Reset() {
 	*x = AccountListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16604,7 +18475,7 @@ func (x *AccountListRequest) String() string {
 func (*AccountListRequest) ProtoMessage() {}
 
 func (x *AccountListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16617,7 +18488,7 @@ func (x *AccountListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountListRequest.ProtoReflect.Descriptor instead.
 func (*AccountListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{255}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{280}
 }
 
 type AccountListResponse struct {
@@ -16629,7 +18500,7 @@ type AccountListResponse struct {
 
 func (x *AccountListResponse) Reset() {
 	*x = AccountListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16641,7 +18512,7 @@ func (x *AccountListResponse) String() string {
 func (*AccountListResponse) ProtoMessage() {}
 
 func (x *AccountListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16654,7 +18525,7 @@ func (x *AccountListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountListResponse.ProtoReflect.Descriptor instead.
 func (*AccountListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{256}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *AccountListResponse) GetAccounts() []*AccountInfo {
@@ -16675,7 +18546,7 @@ type AccountAddRequest struct {
 
 func (x *AccountAddRequest) Reset() {
 	*x = AccountAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16687,7 +18558,7 @@ func (x *AccountAddRequest) String() string {
 func (*AccountAddRequest) ProtoMessage() {}
 
 func (x *AccountAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16700,7 +18571,7 @@ func (x *AccountAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountAddRequest.ProtoReflect.Descriptor instead.
 func (*AccountAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{257}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *AccountAddRequest) GetName() string {
@@ -16739,7 +18610,7 @@ type AccountSetRequest struct {
 
 func (x *AccountSetRequest) Reset() {
 	*x = AccountSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16751,7 +18622,7 @@ func (x *AccountSetRequest) String() string {
 func (*AccountSetRequest) ProtoMessage() {}
 
 func (x *AccountSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16764,7 +18635,7 @@ func (x *AccountSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountSetRequest.ProtoReflect.Descriptor instead.
 func (*AccountSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{258}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *AccountSetRequest) GetName() string {
@@ -16825,7 +18696,7 @@ type AccountRemoveRequest struct {
 
 func (x *AccountRemoveRequest) Reset() {
 	*x = AccountRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16837,7 +18708,7 @@ func (x *AccountRemoveRequest) String() string {
 func (*AccountRemoveRequest) ProtoMessage() {}
 
 func (x *AccountRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16850,7 +18721,7 @@ func (x *AccountRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountRemoveRequest.ProtoReflect.Descriptor instead.
 func (*AccountRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{259}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *AccountRemoveRequest) GetName() string {
@@ -16868,7 +18739,7 @@ type AccountRemoveResponse struct {
 
 func (x *AccountRemoveResponse) Reset() {
 	*x = AccountRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16880,7 +18751,7 @@ func (x *AccountRemoveResponse) String() string {
 func (*AccountRemoveResponse) ProtoMessage() {}
 
 func (x *AccountRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16893,7 +18764,7 @@ func (x *AccountRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountRemoveResponse.ProtoReflect.Descriptor instead.
 func (*AccountRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{260}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{285}
 }
 
 type OwnAccountRequest struct {
@@ -16904,7 +18775,7 @@ type OwnAccountRequest struct {
 
 func (x *OwnAccountRequest) Reset() {
 	*x = OwnAccountRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16916,7 +18787,7 @@ func (x *OwnAccountRequest) String() string {
 func (*OwnAccountRequest) ProtoMessage() {}
 
 func (x *OwnAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16929,7 +18800,7 @@ func (x *OwnAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnAccountRequest.ProtoReflect.Descriptor instead.
 func (*OwnAccountRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{261}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{286}
 }
 
 type OwnAccountResponse struct {
@@ -16942,7 +18813,7 @@ type OwnAccountResponse struct {
 
 func (x *OwnAccountResponse) Reset() {
 	*x = OwnAccountResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16954,7 +18825,7 @@ func (x *OwnAccountResponse) String() string {
 func (*OwnAccountResponse) ProtoMessage() {}
 
 func (x *OwnAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16967,7 +18838,7 @@ func (x *OwnAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnAccountResponse.ProtoReflect.Descriptor instead.
 func (*OwnAccountResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{262}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *OwnAccountResponse) GetAccount() *AccountInfo {
@@ -16994,7 +18865,7 @@ type OwnPasswordSetRequest struct {
 
 func (x *OwnPasswordSetRequest) Reset() {
 	*x = OwnPasswordSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17006,7 +18877,7 @@ func (x *OwnPasswordSetRequest) String() string {
 func (*OwnPasswordSetRequest) ProtoMessage() {}
 
 func (x *OwnPasswordSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17019,7 +18890,7 @@ func (x *OwnPasswordSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnPasswordSetRequest.ProtoReflect.Descriptor instead.
 func (*OwnPasswordSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{263}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *OwnPasswordSetRequest) GetPassword() string {
@@ -17044,7 +18915,7 @@ type OwnPasswordSetResponse struct {
 
 func (x *OwnPasswordSetResponse) Reset() {
 	*x = OwnPasswordSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17056,7 +18927,7 @@ func (x *OwnPasswordSetResponse) String() string {
 func (*OwnPasswordSetResponse) ProtoMessage() {}
 
 func (x *OwnPasswordSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17069,7 +18940,7 @@ func (x *OwnPasswordSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnPasswordSetResponse.ProtoReflect.Descriptor instead.
 func (*OwnPasswordSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{264}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{289}
 }
 
 type OwnSecondFactorSetRequest struct {
@@ -17084,7 +18955,7 @@ type OwnSecondFactorSetRequest struct {
 
 func (x *OwnSecondFactorSetRequest) Reset() {
 	*x = OwnSecondFactorSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17096,7 +18967,7 @@ func (x *OwnSecondFactorSetRequest) String() string {
 func (*OwnSecondFactorSetRequest) ProtoMessage() {}
 
 func (x *OwnSecondFactorSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17109,7 +18980,7 @@ func (x *OwnSecondFactorSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnSecondFactorSetRequest.ProtoReflect.Descriptor instead.
 func (*OwnSecondFactorSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{265}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *OwnSecondFactorSetRequest) GetPassword() string {
@@ -17149,7 +19020,7 @@ type OwnSecondFactorSetResponse struct {
 
 func (x *OwnSecondFactorSetResponse) Reset() {
 	*x = OwnSecondFactorSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17161,7 +19032,7 @@ func (x *OwnSecondFactorSetResponse) String() string {
 func (*OwnSecondFactorSetResponse) ProtoMessage() {}
 
 func (x *OwnSecondFactorSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17174,7 +19045,7 @@ func (x *OwnSecondFactorSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnSecondFactorSetResponse.ProtoReflect.Descriptor instead.
 func (*OwnSecondFactorSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{266}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *OwnSecondFactorSetResponse) GetRecoveryCodes() []string {
@@ -17198,7 +19069,7 @@ type LoginRequest struct {
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17210,7 +19081,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17223,7 +19094,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{267}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *LoginRequest) GetUser() string {
@@ -17281,7 +19152,7 @@ type LoginResponse struct {
 
 func (x *LoginResponse) Reset() {
 	*x = LoginResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17293,7 +19164,7 @@ func (x *LoginResponse) String() string {
 func (*LoginResponse) ProtoMessage() {}
 
 func (x *LoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17306,7 +19177,7 @@ func (x *LoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginResponse.ProtoReflect.Descriptor instead.
 func (*LoginResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{268}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *LoginResponse) GetNeedsCode() bool {
@@ -17366,7 +19237,7 @@ type DirectoryInfo struct {
 
 func (x *DirectoryInfo) Reset() {
 	*x = DirectoryInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17378,7 +19249,7 @@ func (x *DirectoryInfo) String() string {
 func (*DirectoryInfo) ProtoMessage() {}
 
 func (x *DirectoryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17391,7 +19262,7 @@ func (x *DirectoryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryInfo.ProtoReflect.Descriptor instead.
 func (*DirectoryInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{269}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *DirectoryInfo) GetName() string {
@@ -17503,7 +19374,7 @@ type DirectoryGroupInfo struct {
 
 func (x *DirectoryGroupInfo) Reset() {
 	*x = DirectoryGroupInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17515,7 +19386,7 @@ func (x *DirectoryGroupInfo) String() string {
 func (*DirectoryGroupInfo) ProtoMessage() {}
 
 func (x *DirectoryGroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17528,7 +19399,7 @@ func (x *DirectoryGroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryGroupInfo.ProtoReflect.Descriptor instead.
 func (*DirectoryGroupInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{270}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *DirectoryGroupInfo) GetId() string {
@@ -17560,7 +19431,7 @@ type DirectoryListRequest struct {
 
 func (x *DirectoryListRequest) Reset() {
 	*x = DirectoryListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17572,7 +19443,7 @@ func (x *DirectoryListRequest) String() string {
 func (*DirectoryListRequest) ProtoMessage() {}
 
 func (x *DirectoryListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17585,7 +19456,7 @@ func (x *DirectoryListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryListRequest.ProtoReflect.Descriptor instead.
 func (*DirectoryListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{271}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{296}
 }
 
 type DirectoryListResponse struct {
@@ -17597,7 +19468,7 @@ type DirectoryListResponse struct {
 
 func (x *DirectoryListResponse) Reset() {
 	*x = DirectoryListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17609,7 +19480,7 @@ func (x *DirectoryListResponse) String() string {
 func (*DirectoryListResponse) ProtoMessage() {}
 
 func (x *DirectoryListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17622,7 +19493,7 @@ func (x *DirectoryListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryListResponse.ProtoReflect.Descriptor instead.
 func (*DirectoryListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{272}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *DirectoryListResponse) GetDirectories() []*DirectoryInfo {
@@ -17644,7 +19515,7 @@ type DirectorySetRequest struct {
 
 func (x *DirectorySetRequest) Reset() {
 	*x = DirectorySetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17656,7 +19527,7 @@ func (x *DirectorySetRequest) String() string {
 func (*DirectorySetRequest) ProtoMessage() {}
 
 func (x *DirectorySetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17669,7 +19540,7 @@ func (x *DirectorySetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectorySetRequest.ProtoReflect.Descriptor instead.
 func (*DirectorySetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{273}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *DirectorySetRequest) GetDirectory() *DirectoryInfo {
@@ -17709,7 +19580,7 @@ type DirectoryRemoveRequest struct {
 
 func (x *DirectoryRemoveRequest) Reset() {
 	*x = DirectoryRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17721,7 +19592,7 @@ func (x *DirectoryRemoveRequest) String() string {
 func (*DirectoryRemoveRequest) ProtoMessage() {}
 
 func (x *DirectoryRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17734,7 +19605,7 @@ func (x *DirectoryRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRemoveRequest.ProtoReflect.Descriptor instead.
 func (*DirectoryRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{274}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *DirectoryRemoveRequest) GetName() string {
@@ -17752,7 +19623,7 @@ type DirectoryRemoveResponse struct {
 
 func (x *DirectoryRemoveResponse) Reset() {
 	*x = DirectoryRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17764,7 +19635,7 @@ func (x *DirectoryRemoveResponse) String() string {
 func (*DirectoryRemoveResponse) ProtoMessage() {}
 
 func (x *DirectoryRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17777,7 +19648,7 @@ func (x *DirectoryRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRemoveResponse.ProtoReflect.Descriptor instead.
 func (*DirectoryRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{275}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{300}
 }
 
 type DirectoryGrantRequest struct {
@@ -17791,7 +19662,7 @@ type DirectoryGrantRequest struct {
 
 func (x *DirectoryGrantRequest) Reset() {
 	*x = DirectoryGrantRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17803,7 +19674,7 @@ func (x *DirectoryGrantRequest) String() string {
 func (*DirectoryGrantRequest) ProtoMessage() {}
 
 func (x *DirectoryGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17816,7 +19687,7 @@ func (x *DirectoryGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryGrantRequest.ProtoReflect.Descriptor instead.
 func (*DirectoryGrantRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{276}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *DirectoryGrantRequest) GetDirectory() string {
@@ -17850,7 +19721,7 @@ type DirectoryLookupRequest struct {
 
 func (x *DirectoryLookupRequest) Reset() {
 	*x = DirectoryLookupRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17862,7 +19733,7 @@ func (x *DirectoryLookupRequest) String() string {
 func (*DirectoryLookupRequest) ProtoMessage() {}
 
 func (x *DirectoryLookupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17875,7 +19746,7 @@ func (x *DirectoryLookupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryLookupRequest.ProtoReflect.Descriptor instead.
 func (*DirectoryLookupRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{277}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *DirectoryLookupRequest) GetDirectory() string {
@@ -17905,7 +19776,7 @@ type DirectoryLookupResponse struct {
 
 func (x *DirectoryLookupResponse) Reset() {
 	*x = DirectoryLookupResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17917,7 +19788,7 @@ func (x *DirectoryLookupResponse) String() string {
 func (*DirectoryLookupResponse) ProtoMessage() {}
 
 func (x *DirectoryLookupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17930,7 +19801,7 @@ func (x *DirectoryLookupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryLookupResponse.ProtoReflect.Descriptor instead.
 func (*DirectoryLookupResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{278}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{303}
 }
 
 func (x *DirectoryLookupResponse) GetUser() string {
@@ -17977,7 +19848,7 @@ type DirectoryCheckRequest struct {
 
 func (x *DirectoryCheckRequest) Reset() {
 	*x = DirectoryCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17989,7 +19860,7 @@ func (x *DirectoryCheckRequest) String() string {
 func (*DirectoryCheckRequest) ProtoMessage() {}
 
 func (x *DirectoryCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18002,7 +19873,7 @@ func (x *DirectoryCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryCheckRequest.ProtoReflect.Descriptor instead.
 func (*DirectoryCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{279}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *DirectoryCheckRequest) GetDirectory() string {
@@ -18021,7 +19892,7 @@ type DirectoryCheckResponse struct {
 
 func (x *DirectoryCheckResponse) Reset() {
 	*x = DirectoryCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18033,7 +19904,7 @@ func (x *DirectoryCheckResponse) String() string {
 func (*DirectoryCheckResponse) ProtoMessage() {}
 
 func (x *DirectoryCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18046,7 +19917,7 @@ func (x *DirectoryCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryCheckResponse.ProtoReflect.Descriptor instead.
 func (*DirectoryCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{280}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *DirectoryCheckResponse) GetResults() []*DirectoryCheckResult {
@@ -18067,7 +19938,7 @@ type DirectoryCheckResult struct {
 
 func (x *DirectoryCheckResult) Reset() {
 	*x = DirectoryCheckResult{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18079,7 +19950,7 @@ func (x *DirectoryCheckResult) String() string {
 func (*DirectoryCheckResult) ProtoMessage() {}
 
 func (x *DirectoryCheckResult) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18092,7 +19963,7 @@ func (x *DirectoryCheckResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryCheckResult.ProtoReflect.Descriptor instead.
 func (*DirectoryCheckResult) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{281}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{306}
 }
 
 func (x *DirectoryCheckResult) GetNode() string {
@@ -18124,7 +19995,7 @@ type SignInPolicyShowRequest struct {
 
 func (x *SignInPolicyShowRequest) Reset() {
 	*x = SignInPolicyShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18136,7 +20007,7 @@ func (x *SignInPolicyShowRequest) String() string {
 func (*SignInPolicyShowRequest) ProtoMessage() {}
 
 func (x *SignInPolicyShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18149,7 +20020,7 @@ func (x *SignInPolicyShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInPolicyShowRequest.ProtoReflect.Descriptor instead.
 func (*SignInPolicyShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{282}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{307}
 }
 
 type SignInPolicySetRequest struct {
@@ -18162,7 +20033,7 @@ type SignInPolicySetRequest struct {
 
 func (x *SignInPolicySetRequest) Reset() {
 	*x = SignInPolicySetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18174,7 +20045,7 @@ func (x *SignInPolicySetRequest) String() string {
 func (*SignInPolicySetRequest) ProtoMessage() {}
 
 func (x *SignInPolicySetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18187,7 +20058,7 @@ func (x *SignInPolicySetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInPolicySetRequest.ProtoReflect.Descriptor instead.
 func (*SignInPolicySetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{283}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{308}
 }
 
 func (x *SignInPolicySetRequest) GetSecondFactor() string {
@@ -18215,7 +20086,7 @@ type SignInPolicyInfo struct {
 
 func (x *SignInPolicyInfo) Reset() {
 	*x = SignInPolicyInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18227,7 +20098,7 @@ func (x *SignInPolicyInfo) String() string {
 func (*SignInPolicyInfo) ProtoMessage() {}
 
 func (x *SignInPolicyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18240,7 +20111,7 @@ func (x *SignInPolicyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInPolicyInfo.ProtoReflect.Descriptor instead.
 func (*SignInPolicyInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{284}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{309}
 }
 
 func (x *SignInPolicyInfo) GetSecondFactor() string {
@@ -18273,7 +20144,7 @@ type SessionListRequest struct {
 
 func (x *SessionListRequest) Reset() {
 	*x = SessionListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18285,7 +20156,7 @@ func (x *SessionListRequest) String() string {
 func (*SessionListRequest) ProtoMessage() {}
 
 func (x *SessionListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18298,7 +20169,7 @@ func (x *SessionListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionListRequest.ProtoReflect.Descriptor instead.
 func (*SessionListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{285}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{310}
 }
 
 func (x *SessionListRequest) GetUser() string {
@@ -18318,7 +20189,7 @@ type SessionListResponse struct {
 
 func (x *SessionListResponse) Reset() {
 	*x = SessionListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18330,7 +20201,7 @@ func (x *SessionListResponse) String() string {
 func (*SessionListResponse) ProtoMessage() {}
 
 func (x *SessionListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18343,7 +20214,7 @@ func (x *SessionListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionListResponse.ProtoReflect.Descriptor instead.
 func (*SessionListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{286}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{311}
 }
 
 func (x *SessionListResponse) GetUser() string {
@@ -18376,7 +20247,7 @@ type SessionInfo struct {
 
 func (x *SessionInfo) Reset() {
 	*x = SessionInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18388,7 +20259,7 @@ func (x *SessionInfo) String() string {
 func (*SessionInfo) ProtoMessage() {}
 
 func (x *SessionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18401,7 +20272,7 @@ func (x *SessionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionInfo.ProtoReflect.Descriptor instead.
 func (*SessionInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{287}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{312}
 }
 
 func (x *SessionInfo) GetId() string {
@@ -18471,7 +20342,7 @@ type SessionEndRequest struct {
 
 func (x *SessionEndRequest) Reset() {
 	*x = SessionEndRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18483,7 +20354,7 @@ func (x *SessionEndRequest) String() string {
 func (*SessionEndRequest) ProtoMessage() {}
 
 func (x *SessionEndRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18496,7 +20367,7 @@ func (x *SessionEndRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionEndRequest.ProtoReflect.Descriptor instead.
 func (*SessionEndRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{288}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{313}
 }
 
 func (x *SessionEndRequest) GetUser() string {
@@ -18530,7 +20401,7 @@ type SignInReportRequest struct {
 
 func (x *SignInReportRequest) Reset() {
 	*x = SignInReportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18542,7 +20413,7 @@ func (x *SignInReportRequest) String() string {
 func (*SignInReportRequest) ProtoMessage() {}
 
 func (x *SignInReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18555,7 +20426,7 @@ func (x *SignInReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInReportRequest.ProtoReflect.Descriptor instead.
 func (*SignInReportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{289}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{314}
 }
 
 func (x *SignInReportRequest) GetFailures() []uint64 {
@@ -18580,7 +20451,7 @@ type SignInReportResponse struct {
 
 func (x *SignInReportResponse) Reset() {
 	*x = SignInReportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18592,7 +20463,7 @@ func (x *SignInReportResponse) String() string {
 func (*SignInReportResponse) ProtoMessage() {}
 
 func (x *SignInReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18605,7 +20476,7 @@ func (x *SignInReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInReportResponse.ProtoReflect.Descriptor instead.
 func (*SignInReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{290}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{315}
 }
 
 type ConsoleLoginRequest struct {
@@ -18616,7 +20487,7 @@ type ConsoleLoginRequest struct {
 
 func (x *ConsoleLoginRequest) Reset() {
 	*x = ConsoleLoginRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18628,7 +20499,7 @@ func (x *ConsoleLoginRequest) String() string {
 func (*ConsoleLoginRequest) ProtoMessage() {}
 
 func (x *ConsoleLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18641,7 +20512,7 @@ func (x *ConsoleLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleLoginRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleLoginRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{291}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{316}
 }
 
 type ConsoleLoginResponse struct {
@@ -18657,7 +20528,7 @@ type ConsoleLoginResponse struct {
 
 func (x *ConsoleLoginResponse) Reset() {
 	*x = ConsoleLoginResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18669,7 +20540,7 @@ func (x *ConsoleLoginResponse) String() string {
 func (*ConsoleLoginResponse) ProtoMessage() {}
 
 func (x *ConsoleLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18682,7 +20553,7 @@ func (x *ConsoleLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleLoginResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleLoginResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{292}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{317}
 }
 
 func (x *ConsoleLoginResponse) GetUrl() string {
@@ -18729,7 +20600,7 @@ type ConsoleRedeemRequest struct {
 
 func (x *ConsoleRedeemRequest) Reset() {
 	*x = ConsoleRedeemRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18741,7 +20612,7 @@ func (x *ConsoleRedeemRequest) String() string {
 func (*ConsoleRedeemRequest) ProtoMessage() {}
 
 func (x *ConsoleRedeemRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18754,7 +20625,7 @@ func (x *ConsoleRedeemRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleRedeemRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleRedeemRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{293}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{318}
 }
 
 func (x *ConsoleRedeemRequest) GetCode() string {
@@ -18774,7 +20645,7 @@ type ConsoleRedeemResponse struct {
 
 func (x *ConsoleRedeemResponse) Reset() {
 	*x = ConsoleRedeemResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18786,7 +20657,7 @@ func (x *ConsoleRedeemResponse) String() string {
 func (*ConsoleRedeemResponse) ProtoMessage() {}
 
 func (x *ConsoleRedeemResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18799,7 +20670,7 @@ func (x *ConsoleRedeemResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleRedeemResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleRedeemResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{294}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{319}
 }
 
 func (x *ConsoleRedeemResponse) GetUser() string {
@@ -18826,7 +20697,7 @@ type ConsoleSignOutRequest struct {
 
 func (x *ConsoleSignOutRequest) Reset() {
 	*x = ConsoleSignOutRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18838,7 +20709,7 @@ func (x *ConsoleSignOutRequest) String() string {
 func (*ConsoleSignOutRequest) ProtoMessage() {}
 
 func (x *ConsoleSignOutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18851,7 +20722,7 @@ func (x *ConsoleSignOutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleSignOutRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleSignOutRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{295}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{320}
 }
 
 func (x *ConsoleSignOutRequest) GetSession() string {
@@ -18876,7 +20747,7 @@ type ConsoleSignOutResponse struct {
 
 func (x *ConsoleSignOutResponse) Reset() {
 	*x = ConsoleSignOutResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18888,7 +20759,7 @@ func (x *ConsoleSignOutResponse) String() string {
 func (*ConsoleSignOutResponse) ProtoMessage() {}
 
 func (x *ConsoleSignOutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18901,7 +20772,7 @@ func (x *ConsoleSignOutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleSignOutResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleSignOutResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{296}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{321}
 }
 
 type ConfigListRequest struct {
@@ -18913,7 +20784,7 @@ type ConfigListRequest struct {
 
 func (x *ConfigListRequest) Reset() {
 	*x = ConfigListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18925,7 +20796,7 @@ func (x *ConfigListRequest) String() string {
 func (*ConfigListRequest) ProtoMessage() {}
 
 func (x *ConfigListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18938,7 +20809,7 @@ func (x *ConfigListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigListRequest.ProtoReflect.Descriptor instead.
 func (*ConfigListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{297}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{322}
 }
 
 func (x *ConfigListRequest) GetRevoked() bool {
@@ -18958,7 +20829,7 @@ type ConfigListResponse struct {
 
 func (x *ConfigListResponse) Reset() {
 	*x = ConfigListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18970,7 +20841,7 @@ func (x *ConfigListResponse) String() string {
 func (*ConfigListResponse) ProtoMessage() {}
 
 func (x *ConfigListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18983,7 +20854,7 @@ func (x *ConfigListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigListResponse.ProtoReflect.Descriptor instead.
 func (*ConfigListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{298}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{323}
 }
 
 func (x *ConfigListResponse) GetAdministrators() []*AdministratorInfo {
@@ -19016,7 +20887,7 @@ type AdministratorInfo struct {
 
 func (x *AdministratorInfo) Reset() {
 	*x = AdministratorInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19028,7 +20899,7 @@ func (x *AdministratorInfo) String() string {
 func (*AdministratorInfo) ProtoMessage() {}
 
 func (x *AdministratorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19041,7 +20912,7 @@ func (x *AdministratorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorInfo.ProtoReflect.Descriptor instead.
 func (*AdministratorInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{299}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{324}
 }
 
 func (x *AdministratorInfo) GetUser() string {
@@ -19109,7 +20980,7 @@ type ConfigRevokeRequest struct {
 
 func (x *ConfigRevokeRequest) Reset() {
 	*x = ConfigRevokeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19121,7 +20992,7 @@ func (x *ConfigRevokeRequest) String() string {
 func (*ConfigRevokeRequest) ProtoMessage() {}
 
 func (x *ConfigRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19134,7 +21005,7 @@ func (x *ConfigRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRevokeRequest.ProtoReflect.Descriptor instead.
 func (*ConfigRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{300}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{325}
 }
 
 func (x *ConfigRevokeRequest) GetUser() string {
@@ -19153,7 +21024,7 @@ type ConfigRevokeResponse struct {
 
 func (x *ConfigRevokeResponse) Reset() {
 	*x = ConfigRevokeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19165,7 +21036,7 @@ func (x *ConfigRevokeResponse) String() string {
 func (*ConfigRevokeResponse) ProtoMessage() {}
 
 func (x *ConfigRevokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19178,7 +21049,7 @@ func (x *ConfigRevokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRevokeResponse.ProtoReflect.Descriptor instead.
 func (*ConfigRevokeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{301}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{326}
 }
 
 func (x *ConfigRevokeResponse) GetCertificates() uint32 {
@@ -19199,7 +21070,7 @@ type CertifyRequest struct {
 
 func (x *CertifyRequest) Reset() {
 	*x = CertifyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19211,7 +21082,7 @@ func (x *CertifyRequest) String() string {
 func (*CertifyRequest) ProtoMessage() {}
 
 func (x *CertifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19224,7 +21095,7 @@ func (x *CertifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifyRequest.ProtoReflect.Descriptor instead.
 func (*CertifyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{302}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{327}
 }
 
 func (x *CertifyRequest) GetSigningRequest() []byte {
@@ -19258,7 +21129,7 @@ type CertifyResponse struct {
 
 func (x *CertifyResponse) Reset() {
 	*x = CertifyResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19270,7 +21141,7 @@ func (x *CertifyResponse) String() string {
 func (*CertifyResponse) ProtoMessage() {}
 
 func (x *CertifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19283,7 +21154,7 @@ func (x *CertifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifyResponse.ProtoReflect.Descriptor instead.
 func (*CertifyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{303}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{328}
 }
 
 func (x *CertifyResponse) GetCertificate() []byte {
@@ -19310,7 +21181,7 @@ type SecretRequest struct {
 
 func (x *SecretRequest) Reset() {
 	*x = SecretRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19322,7 +21193,7 @@ func (x *SecretRequest) String() string {
 func (*SecretRequest) ProtoMessage() {}
 
 func (x *SecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19335,7 +21206,7 @@ func (x *SecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRequest.ProtoReflect.Descriptor instead.
 func (*SecretRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{304}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{329}
 }
 
 func (x *SecretRequest) GetAuthority() uint64 {
@@ -19361,7 +21232,7 @@ type SecretResponse struct {
 
 func (x *SecretResponse) Reset() {
 	*x = SecretResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19373,7 +21244,7 @@ func (x *SecretResponse) String() string {
 func (*SecretResponse) ProtoMessage() {}
 
 func (x *SecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19386,7 +21257,7 @@ func (x *SecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretResponse.ProtoReflect.Descriptor instead.
 func (*SecretResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{305}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{330}
 }
 
 func (x *SecretResponse) GetKey() []byte {
@@ -19404,7 +21275,7 @@ type TrustShowRequest struct {
 
 func (x *TrustShowRequest) Reset() {
 	*x = TrustShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19416,7 +21287,7 @@ func (x *TrustShowRequest) String() string {
 func (*TrustShowRequest) ProtoMessage() {}
 
 func (x *TrustShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19429,7 +21300,7 @@ func (x *TrustShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustShowRequest.ProtoReflect.Descriptor instead.
 func (*TrustShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{306}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{331}
 }
 
 type TrustInfo struct {
@@ -19444,7 +21315,7 @@ type TrustInfo struct {
 
 func (x *TrustInfo) Reset() {
 	*x = TrustInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19456,7 +21327,7 @@ func (x *TrustInfo) String() string {
 func (*TrustInfo) ProtoMessage() {}
 
 func (x *TrustInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19469,7 +21340,7 @@ func (x *TrustInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustInfo.ProtoReflect.Descriptor instead.
 func (*TrustInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{307}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{332}
 }
 
 func (x *TrustInfo) GetAuthorities() []*AuthorityInfo {
@@ -19512,7 +21383,7 @@ type AuthorityInfo struct {
 
 func (x *AuthorityInfo) Reset() {
 	*x = AuthorityInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19524,7 +21395,7 @@ func (x *AuthorityInfo) String() string {
 func (*AuthorityInfo) ProtoMessage() {}
 
 func (x *AuthorityInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19537,7 +21408,7 @@ func (x *AuthorityInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityInfo.ProtoReflect.Descriptor instead.
 func (*AuthorityInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{308}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{333}
 }
 
 func (x *AuthorityInfo) GetId() uint64 {
@@ -19580,7 +21451,7 @@ type TrustNode struct {
 
 func (x *TrustNode) Reset() {
 	*x = TrustNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19592,7 +21463,7 @@ func (x *TrustNode) String() string {
 func (*TrustNode) ProtoMessage() {}
 
 func (x *TrustNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19605,7 +21476,7 @@ func (x *TrustNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustNode.ProtoReflect.Descriptor instead.
 func (*TrustNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{309}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{334}
 }
 
 func (x *TrustNode) GetName() string {
@@ -19645,7 +21516,7 @@ type TrustRotateRequest struct {
 
 func (x *TrustRotateRequest) Reset() {
 	*x = TrustRotateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19657,7 +21528,7 @@ func (x *TrustRotateRequest) String() string {
 func (*TrustRotateRequest) ProtoMessage() {}
 
 func (x *TrustRotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19670,7 +21541,7 @@ func (x *TrustRotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustRotateRequest.ProtoReflect.Descriptor instead.
 func (*TrustRotateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{310}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{335}
 }
 
 func (x *TrustRotateRequest) GetPrepare() bool {
@@ -19693,7 +21564,7 @@ type NetworkSetRequest struct {
 
 func (x *NetworkSetRequest) Reset() {
 	*x = NetworkSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19705,7 +21576,7 @@ func (x *NetworkSetRequest) String() string {
 func (*NetworkSetRequest) ProtoMessage() {}
 
 func (x *NetworkSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19718,7 +21589,7 @@ func (x *NetworkSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSetRequest.ProtoReflect.Descriptor instead.
 func (*NetworkSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{311}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{336}
 }
 
 func (x *NetworkSetRequest) GetNetwork() string {
@@ -19765,7 +21636,7 @@ type NetworkSetResponse struct {
 
 func (x *NetworkSetResponse) Reset() {
 	*x = NetworkSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19777,7 +21648,7 @@ func (x *NetworkSetResponse) String() string {
 func (*NetworkSetResponse) ProtoMessage() {}
 
 func (x *NetworkSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19790,7 +21661,7 @@ func (x *NetworkSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSetResponse.ProtoReflect.Descriptor instead.
 func (*NetworkSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{312}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{337}
 }
 
 func (x *NetworkSetResponse) GetNetwork() *NetworkInfo {
@@ -19815,7 +21686,7 @@ type ClusterInfo struct {
 
 func (x *ClusterInfo) Reset() {
 	*x = ClusterInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19827,7 +21698,7 @@ func (x *ClusterInfo) String() string {
 func (*ClusterInfo) ProtoMessage() {}
 
 func (x *ClusterInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19840,7 +21711,7 @@ func (x *ClusterInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterInfo.ProtoReflect.Descriptor instead.
 func (*ClusterInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{313}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{338}
 }
 
 func (x *ClusterInfo) GetName() string {
@@ -19912,7 +21783,7 @@ type QuorumInfo struct {
 
 func (x *QuorumInfo) Reset() {
 	*x = QuorumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19924,7 +21795,7 @@ func (x *QuorumInfo) String() string {
 func (*QuorumInfo) ProtoMessage() {}
 
 func (x *QuorumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19937,7 +21808,7 @@ func (x *QuorumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumInfo.ProtoReflect.Descriptor instead.
 func (*QuorumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{314}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{339}
 }
 
 func (x *QuorumInfo) GetMode() string {
@@ -20039,7 +21910,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20051,7 +21922,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20064,7 +21935,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{315}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{340}
 }
 
 func (x *Vote) GetName() string {
@@ -20128,7 +21999,7 @@ type Witness struct {
 
 func (x *Witness) Reset() {
 	*x = Witness{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20140,7 +22011,7 @@ func (x *Witness) String() string {
 func (*Witness) ProtoMessage() {}
 
 func (x *Witness) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20153,7 +22024,7 @@ func (x *Witness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Witness.ProtoReflect.Descriptor instead.
 func (*Witness) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{316}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{341}
 }
 
 func (x *Witness) GetDisk() string {
@@ -20225,7 +22096,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20237,7 +22108,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20250,7 +22121,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{317}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{342}
 }
 
 func (x *NodeInfo) GetName() string {
@@ -20497,7 +22368,7 @@ type WatchdogInfo struct {
 
 func (x *WatchdogInfo) Reset() {
 	*x = WatchdogInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20509,7 +22380,7 @@ func (x *WatchdogInfo) String() string {
 func (*WatchdogInfo) ProtoMessage() {}
 
 func (x *WatchdogInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20522,7 +22393,7 @@ func (x *WatchdogInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchdogInfo.ProtoReflect.Descriptor instead.
 func (*WatchdogInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{318}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{343}
 }
 
 func (x *WatchdogInfo) GetDevice() string {
@@ -20569,7 +22440,7 @@ type DiskInfo struct {
 
 func (x *DiskInfo) Reset() {
 	*x = DiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20581,7 +22452,7 @@ func (x *DiskInfo) String() string {
 func (*DiskInfo) ProtoMessage() {}
 
 func (x *DiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20594,7 +22465,7 @@ func (x *DiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskInfo.ProtoReflect.Descriptor instead.
 func (*DiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{319}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{344}
 }
 
 func (x *DiskInfo) GetName() string {
@@ -20677,7 +22548,7 @@ type VolumeInfo struct {
 
 func (x *VolumeInfo) Reset() {
 	*x = VolumeInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20689,7 +22560,7 @@ func (x *VolumeInfo) String() string {
 func (*VolumeInfo) ProtoMessage() {}
 
 func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20702,7 +22573,7 @@ func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeInfo.ProtoReflect.Descriptor instead.
 func (*VolumeInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{320}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{345}
 }
 
 func (x *VolumeInfo) GetName() string {
@@ -20832,7 +22703,7 @@ type VolumeUnmapInfo struct {
 
 func (x *VolumeUnmapInfo) Reset() {
 	*x = VolumeUnmapInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20844,7 +22715,7 @@ func (x *VolumeUnmapInfo) String() string {
 func (*VolumeUnmapInfo) ProtoMessage() {}
 
 func (x *VolumeUnmapInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20857,7 +22728,7 @@ func (x *VolumeUnmapInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeUnmapInfo.ProtoReflect.Descriptor instead.
 func (*VolumeUnmapInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{321}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{346}
 }
 
 func (x *VolumeUnmapInfo) GetRate() int64 {
@@ -20919,7 +22790,7 @@ type VolumeOnNode struct {
 
 func (x *VolumeOnNode) Reset() {
 	*x = VolumeOnNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20931,7 +22802,7 @@ func (x *VolumeOnNode) String() string {
 func (*VolumeOnNode) ProtoMessage() {}
 
 func (x *VolumeOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20944,7 +22815,7 @@ func (x *VolumeOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOnNode.ProtoReflect.Descriptor instead.
 func (*VolumeOnNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{322}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{347}
 }
 
 func (x *VolumeOnNode) GetNode() string {
@@ -21015,7 +22886,7 @@ type PauseCount struct {
 
 func (x *PauseCount) Reset() {
 	*x = PauseCount{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21027,7 +22898,7 @@ func (x *PauseCount) String() string {
 func (*PauseCount) ProtoMessage() {}
 
 func (x *PauseCount) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21040,7 +22911,7 @@ func (x *PauseCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCount.ProtoReflect.Descriptor instead.
 func (*PauseCount) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{323}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{348}
 }
 
 func (x *PauseCount) GetUpToMs() int64 {
@@ -21101,7 +22972,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21113,7 +22984,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21126,7 +22997,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{324}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{349}
 }
 
 func (x *GroupInfo) GetName() string {
@@ -21398,7 +23269,7 @@ type WatchInfo struct {
 
 func (x *WatchInfo) Reset() {
 	*x = WatchInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21410,7 +23281,7 @@ func (x *WatchInfo) String() string {
 func (*WatchInfo) ProtoMessage() {}
 
 func (x *WatchInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21423,7 +23294,7 @@ func (x *WatchInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchInfo.ProtoReflect.Descriptor instead.
 func (*WatchInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{325}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{350}
 }
 
 func (x *WatchInfo) GetItems() []*WatchItem {
@@ -21492,7 +23363,7 @@ type WatchItem struct {
 
 func (x *WatchItem) Reset() {
 	*x = WatchItem{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21504,7 +23375,7 @@ func (x *WatchItem) String() string {
 func (*WatchItem) ProtoMessage() {}
 
 func (x *WatchItem) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21517,7 +23388,7 @@ func (x *WatchItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchItem.ProtoReflect.Descriptor instead.
 func (*WatchItem) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{326}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{351}
 }
 
 func (x *WatchItem) GetWhat() string {
@@ -21560,7 +23431,7 @@ type ResourceInfo struct {
 
 func (x *ResourceInfo) Reset() {
 	*x = ResourceInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21572,7 +23443,7 @@ func (x *ResourceInfo) String() string {
 func (*ResourceInfo) ProtoMessage() {}
 
 func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21585,7 +23456,7 @@ func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceInfo.ProtoReflect.Descriptor instead.
 func (*ResourceInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{327}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{352}
 }
 
 func (x *ResourceInfo) GetName() string {
@@ -21710,7 +23581,7 @@ type GroupCreateRequest struct {
 
 func (x *GroupCreateRequest) Reset() {
 	*x = GroupCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21722,7 +23593,7 @@ func (x *GroupCreateRequest) String() string {
 func (*GroupCreateRequest) ProtoMessage() {}
 
 func (x *GroupCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21735,7 +23606,7 @@ func (x *GroupCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCreateRequest.ProtoReflect.Descriptor instead.
 func (*GroupCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{328}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{353}
 }
 
 func (x *GroupCreateRequest) GetName() string {
@@ -21761,7 +23632,7 @@ type GroupCreateResponse struct {
 
 func (x *GroupCreateResponse) Reset() {
 	*x = GroupCreateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21773,7 +23644,7 @@ func (x *GroupCreateResponse) String() string {
 func (*GroupCreateResponse) ProtoMessage() {}
 
 func (x *GroupCreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21786,7 +23657,7 @@ func (x *GroupCreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCreateResponse.ProtoReflect.Descriptor instead.
 func (*GroupCreateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{329}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{354}
 }
 
 func (x *GroupCreateResponse) GetGroup() *GroupInfo {
@@ -21806,7 +23677,7 @@ type GroupMoveRequest struct {
 
 func (x *GroupMoveRequest) Reset() {
 	*x = GroupMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21818,7 +23689,7 @@ func (x *GroupMoveRequest) String() string {
 func (*GroupMoveRequest) ProtoMessage() {}
 
 func (x *GroupMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21831,7 +23702,7 @@ func (x *GroupMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMoveRequest.ProtoReflect.Descriptor instead.
 func (*GroupMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{330}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{355}
 }
 
 func (x *GroupMoveRequest) GetName() string {
@@ -21857,7 +23728,7 @@ type GroupMoveResponse struct {
 
 func (x *GroupMoveResponse) Reset() {
 	*x = GroupMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21869,7 +23740,7 @@ func (x *GroupMoveResponse) String() string {
 func (*GroupMoveResponse) ProtoMessage() {}
 
 func (x *GroupMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21882,7 +23753,7 @@ func (x *GroupMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMoveResponse.ProtoReflect.Descriptor instead.
 func (*GroupMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{331}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{356}
 }
 
 func (x *GroupMoveResponse) GetGroup() *GroupInfo {
@@ -21917,7 +23788,7 @@ type ResourceSetRequest struct {
 
 func (x *ResourceSetRequest) Reset() {
 	*x = ResourceSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21929,7 +23800,7 @@ func (x *ResourceSetRequest) String() string {
 func (*ResourceSetRequest) ProtoMessage() {}
 
 func (x *ResourceSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21942,7 +23813,7 @@ func (x *ResourceSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSetRequest.ProtoReflect.Descriptor instead.
 func (*ResourceSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{332}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{357}
 }
 
 func (x *ResourceSetRequest) GetGroup() string {
@@ -22060,7 +23931,7 @@ type Needs struct {
 
 func (x *Needs) Reset() {
 	*x = Needs{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22072,7 +23943,7 @@ func (x *Needs) String() string {
 func (*Needs) ProtoMessage() {}
 
 func (x *Needs) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22085,7 +23956,7 @@ func (x *Needs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Needs.ProtoReflect.Descriptor instead.
 func (*Needs) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{333}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{358}
 }
 
 func (x *Needs) GetAll() []string {
@@ -22106,7 +23977,7 @@ type ResourceSetResponse struct {
 
 func (x *ResourceSetResponse) Reset() {
 	*x = ResourceSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22118,7 +23989,7 @@ func (x *ResourceSetResponse) String() string {
 func (*ResourceSetResponse) ProtoMessage() {}
 
 func (x *ResourceSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22131,7 +24002,7 @@ func (x *ResourceSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSetResponse.ProtoReflect.Descriptor instead.
 func (*ResourceSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{334}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{359}
 }
 
 func (x *ResourceSetResponse) GetGroup() *GroupInfo {
@@ -22165,7 +24036,7 @@ type ResourceRemoveRequest struct {
 
 func (x *ResourceRemoveRequest) Reset() {
 	*x = ResourceRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22177,7 +24048,7 @@ func (x *ResourceRemoveRequest) String() string {
 func (*ResourceRemoveRequest) ProtoMessage() {}
 
 func (x *ResourceRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22190,7 +24061,7 @@ func (x *ResourceRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemoveRequest.ProtoReflect.Descriptor instead.
 func (*ResourceRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{335}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{360}
 }
 
 func (x *ResourceRemoveRequest) GetGroup() string {
@@ -22215,7 +24086,7 @@ type ResourceRemoveResponse struct {
 
 func (x *ResourceRemoveResponse) Reset() {
 	*x = ResourceRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22227,7 +24098,7 @@ func (x *ResourceRemoveResponse) String() string {
 func (*ResourceRemoveResponse) ProtoMessage() {}
 
 func (x *ResourceRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22240,7 +24111,7 @@ func (x *ResourceRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemoveResponse.ProtoReflect.Descriptor instead.
 func (*ResourceRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{336}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{361}
 }
 
 // PolicyInfo is a group's placement policy, and how much of its failover limit is used.
@@ -22263,7 +24134,7 @@ type PolicyInfo struct {
 
 func (x *PolicyInfo) Reset() {
 	*x = PolicyInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22275,7 +24146,7 @@ func (x *PolicyInfo) String() string {
 func (*PolicyInfo) ProtoMessage() {}
 
 func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22288,7 +24159,7 @@ func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyInfo.ProtoReflect.Descriptor instead.
 func (*PolicyInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{337}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{362}
 }
 
 func (x *PolicyInfo) GetPriority() string {
@@ -22381,7 +24252,7 @@ type PlacementSetRequest struct {
 
 func (x *PlacementSetRequest) Reset() {
 	*x = PlacementSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22393,7 +24264,7 @@ func (x *PlacementSetRequest) String() string {
 func (*PlacementSetRequest) ProtoMessage() {}
 
 func (x *PlacementSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22406,7 +24277,7 @@ func (x *PlacementSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementSetRequest.ProtoReflect.Descriptor instead.
 func (*PlacementSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{338}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{363}
 }
 
 func (x *PlacementSetRequest) GetMemoryPercent() uint32 {
@@ -22445,7 +24316,7 @@ type PlacementShowRequest struct {
 
 func (x *PlacementShowRequest) Reset() {
 	*x = PlacementShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22457,7 +24328,7 @@ func (x *PlacementShowRequest) String() string {
 func (*PlacementShowRequest) ProtoMessage() {}
 
 func (x *PlacementShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22470,7 +24341,7 @@ func (x *PlacementShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementShowRequest.ProtoReflect.Descriptor instead.
 func (*PlacementShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{339}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{364}
 }
 
 type PlacementInfo struct {
@@ -22487,7 +24358,7 @@ type PlacementInfo struct {
 
 func (x *PlacementInfo) Reset() {
 	*x = PlacementInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22499,7 +24370,7 @@ func (x *PlacementInfo) String() string {
 func (*PlacementInfo) ProtoMessage() {}
 
 func (x *PlacementInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22512,7 +24383,7 @@ func (x *PlacementInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementInfo.ProtoReflect.Descriptor instead.
 func (*PlacementInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{340}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{365}
 }
 
 func (x *PlacementInfo) GetMemoryPercent() uint32 {
@@ -22572,7 +24443,7 @@ type RoomInfo struct {
 
 func (x *RoomInfo) Reset() {
 	*x = RoomInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22584,7 +24455,7 @@ func (x *RoomInfo) String() string {
 func (*RoomInfo) ProtoMessage() {}
 
 func (x *RoomInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22597,7 +24468,7 @@ func (x *RoomInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomInfo.ProtoReflect.Descriptor instead.
 func (*RoomInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{341}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{366}
 }
 
 func (x *RoomInfo) GetNode() string {
@@ -22663,7 +24534,7 @@ type ShortageInfo struct {
 
 func (x *ShortageInfo) Reset() {
 	*x = ShortageInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22675,7 +24546,7 @@ func (x *ShortageInfo) String() string {
 func (*ShortageInfo) ProtoMessage() {}
 
 func (x *ShortageInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22688,7 +24559,7 @@ func (x *ShortageInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShortageInfo.ProtoReflect.Descriptor instead.
 func (*ShortageInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{342}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{367}
 }
 
 func (x *ShortageInfo) GetLost() []string {
@@ -22742,7 +24613,7 @@ type FailoverListRequest struct {
 
 func (x *FailoverListRequest) Reset() {
 	*x = FailoverListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22754,7 +24625,7 @@ func (x *FailoverListRequest) String() string {
 func (*FailoverListRequest) ProtoMessage() {}
 
 func (x *FailoverListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22767,7 +24638,7 @@ func (x *FailoverListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverListRequest.ProtoReflect.Descriptor instead.
 func (*FailoverListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{343}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{368}
 }
 
 func (x *FailoverListRequest) GetId() uint64 {
@@ -22786,7 +24657,7 @@ type FailoverListResponse struct {
 
 func (x *FailoverListResponse) Reset() {
 	*x = FailoverListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22798,7 +24669,7 @@ func (x *FailoverListResponse) String() string {
 func (*FailoverListResponse) ProtoMessage() {}
 
 func (x *FailoverListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22811,7 +24682,7 @@ func (x *FailoverListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverListResponse.ProtoReflect.Descriptor instead.
 func (*FailoverListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{344}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{369}
 }
 
 func (x *FailoverListResponse) GetFailovers() []*FailoverInfo {
@@ -22843,7 +24714,7 @@ type FailoverInfo struct {
 
 func (x *FailoverInfo) Reset() {
 	*x = FailoverInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22855,7 +24726,7 @@ func (x *FailoverInfo) String() string {
 func (*FailoverInfo) ProtoMessage() {}
 
 func (x *FailoverInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22868,7 +24739,7 @@ func (x *FailoverInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverInfo.ProtoReflect.Descriptor instead.
 func (*FailoverInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{345}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{370}
 }
 
 func (x *FailoverInfo) GetId() uint64 {
@@ -22966,7 +24837,7 @@ type FailoverProofInfo struct {
 
 func (x *FailoverProofInfo) Reset() {
 	*x = FailoverProofInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22978,7 +24849,7 @@ func (x *FailoverProofInfo) String() string {
 func (*FailoverProofInfo) ProtoMessage() {}
 
 func (x *FailoverProofInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22991,7 +24862,7 @@ func (x *FailoverProofInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverProofInfo.ProtoReflect.Descriptor instead.
 func (*FailoverProofInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{346}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{371}
 }
 
 func (x *FailoverProofInfo) GetAtMs() int64 {
@@ -23029,7 +24900,7 @@ type FailoverGroupInfo struct {
 
 func (x *FailoverGroupInfo) Reset() {
 	*x = FailoverGroupInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23041,7 +24912,7 @@ func (x *FailoverGroupInfo) String() string {
 func (*FailoverGroupInfo) ProtoMessage() {}
 
 func (x *FailoverGroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23054,7 +24925,7 @@ func (x *FailoverGroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverGroupInfo.ProtoReflect.Descriptor instead.
 func (*FailoverGroupInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{347}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{372}
 }
 
 func (x *FailoverGroupInfo) GetName() string {
@@ -23112,7 +24983,7 @@ type FailoverPartInfo struct {
 
 func (x *FailoverPartInfo) Reset() {
 	*x = FailoverPartInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23124,7 +24995,7 @@ func (x *FailoverPartInfo) String() string {
 func (*FailoverPartInfo) ProtoMessage() {}
 
 func (x *FailoverPartInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23137,7 +25008,7 @@ func (x *FailoverPartInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverPartInfo.ProtoReflect.Descriptor instead.
 func (*FailoverPartInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{348}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{373}
 }
 
 func (x *FailoverPartInfo) GetPart() string {
@@ -23189,7 +25060,7 @@ type RuleInfo struct {
 
 func (x *RuleInfo) Reset() {
 	*x = RuleInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23201,7 +25072,7 @@ func (x *RuleInfo) String() string {
 func (*RuleInfo) ProtoMessage() {}
 
 func (x *RuleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23214,7 +25085,7 @@ func (x *RuleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleInfo.ProtoReflect.Descriptor instead.
 func (*RuleInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{349}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{374}
 }
 
 func (x *RuleInfo) GetName() string {
@@ -23275,7 +25146,7 @@ type Profile struct {
 
 func (x *Profile) Reset() {
 	*x = Profile{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23287,7 +25158,7 @@ func (x *Profile) String() string {
 func (*Profile) ProtoMessage() {}
 
 func (x *Profile) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23300,7 +25171,7 @@ func (x *Profile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Profile.ProtoReflect.Descriptor instead.
 func (*Profile) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{350}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{375}
 }
 
 func (x *Profile) GetName() string {
@@ -23371,7 +25242,7 @@ type QuorumSetRequest struct {
 
 func (x *QuorumSetRequest) Reset() {
 	*x = QuorumSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23383,7 +25254,7 @@ func (x *QuorumSetRequest) String() string {
 func (*QuorumSetRequest) ProtoMessage() {}
 
 func (x *QuorumSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23396,7 +25267,7 @@ func (x *QuorumSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSetRequest.ProtoReflect.Descriptor instead.
 func (*QuorumSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{351}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{376}
 }
 
 func (x *QuorumSetRequest) GetMode() string {
@@ -23436,7 +25307,7 @@ type QuorumForceRequest struct {
 
 func (x *QuorumForceRequest) Reset() {
 	*x = QuorumForceRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23448,7 +25319,7 @@ func (x *QuorumForceRequest) String() string {
 func (*QuorumForceRequest) ProtoMessage() {}
 
 func (x *QuorumForceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23461,7 +25332,7 @@ func (x *QuorumForceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumForceRequest.ProtoReflect.Descriptor instead.
 func (*QuorumForceRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{352}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{377}
 }
 
 func (x *QuorumForceRequest) GetClusterName() string {
@@ -23482,7 +25353,7 @@ type QuorumForceResponse struct {
 
 func (x *QuorumForceResponse) Reset() {
 	*x = QuorumForceResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23494,7 +25365,7 @@ func (x *QuorumForceResponse) String() string {
 func (*QuorumForceResponse) ProtoMessage() {}
 
 func (x *QuorumForceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23507,7 +25378,7 @@ func (x *QuorumForceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumForceResponse.ProtoReflect.Descriptor instead.
 func (*QuorumForceResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{353}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
 }
 
 func (x *QuorumForceResponse) GetClusterName() string {
@@ -23541,7 +25412,7 @@ type QuorumSetResponse struct {
 
 func (x *QuorumSetResponse) Reset() {
 	*x = QuorumSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23553,7 +25424,7 @@ func (x *QuorumSetResponse) String() string {
 func (*QuorumSetResponse) ProtoMessage() {}
 
 func (x *QuorumSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23566,7 +25437,7 @@ func (x *QuorumSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSetResponse.ProtoReflect.Descriptor instead.
 func (*QuorumSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{354}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{379}
 }
 
 func (x *QuorumSetResponse) GetQuorum() *QuorumInfo {
@@ -23592,7 +25463,7 @@ type DiskAddRequest struct {
 
 func (x *DiskAddRequest) Reset() {
 	*x = DiskAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23604,7 +25475,7 @@ func (x *DiskAddRequest) String() string {
 func (*DiskAddRequest) ProtoMessage() {}
 
 func (x *DiskAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23617,7 +25488,7 @@ func (x *DiskAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAddRequest.ProtoReflect.Descriptor instead.
 func (*DiskAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{355}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{380}
 }
 
 func (x *DiskAddRequest) GetDisk() string {
@@ -23637,7 +25508,7 @@ type DiskAddResponse struct {
 
 func (x *DiskAddResponse) Reset() {
 	*x = DiskAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23649,7 +25520,7 @@ func (x *DiskAddResponse) String() string {
 func (*DiskAddResponse) ProtoMessage() {}
 
 func (x *DiskAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23662,7 +25533,7 @@ func (x *DiskAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAddResponse.ProtoReflect.Descriptor instead.
 func (*DiskAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{356}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{381}
 }
 
 func (x *DiskAddResponse) GetAdded() []*DiskInfo {
@@ -23688,7 +25559,7 @@ type CsvEnableRequest struct {
 
 func (x *CsvEnableRequest) Reset() {
 	*x = CsvEnableRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23700,7 +25571,7 @@ func (x *CsvEnableRequest) String() string {
 func (*CsvEnableRequest) ProtoMessage() {}
 
 func (x *CsvEnableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23713,7 +25584,7 @@ func (x *CsvEnableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnableRequest.ProtoReflect.Descriptor instead.
 func (*CsvEnableRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{357}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{382}
 }
 
 func (x *CsvEnableRequest) GetEnabled() bool {
@@ -23731,7 +25602,7 @@ type CsvEnableResponse struct {
 
 func (x *CsvEnableResponse) Reset() {
 	*x = CsvEnableResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23743,7 +25614,7 @@ func (x *CsvEnableResponse) String() string {
 func (*CsvEnableResponse) ProtoMessage() {}
 
 func (x *CsvEnableResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23756,7 +25627,7 @@ func (x *CsvEnableResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnableResponse.ProtoReflect.Descriptor instead.
 func (*CsvEnableResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{358}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{383}
 }
 
 type CsvAddRequest struct {
@@ -23772,7 +25643,7 @@ type CsvAddRequest struct {
 
 func (x *CsvAddRequest) Reset() {
 	*x = CsvAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23784,7 +25655,7 @@ func (x *CsvAddRequest) String() string {
 func (*CsvAddRequest) ProtoMessage() {}
 
 func (x *CsvAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23797,7 +25668,7 @@ func (x *CsvAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvAddRequest.ProtoReflect.Descriptor instead.
 func (*CsvAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{359}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{384}
 }
 
 func (x *CsvAddRequest) GetDisk() string {
@@ -23844,7 +25715,7 @@ type CsvAddResponse struct {
 
 func (x *CsvAddResponse) Reset() {
 	*x = CsvAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23856,7 +25727,7 @@ func (x *CsvAddResponse) String() string {
 func (*CsvAddResponse) ProtoMessage() {}
 
 func (x *CsvAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23869,7 +25740,7 @@ func (x *CsvAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvAddResponse.ProtoReflect.Descriptor instead.
 func (*CsvAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{360}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{385}
 }
 
 func (x *CsvAddResponse) GetVolume() *VolumeInfo {
@@ -23889,7 +25760,7 @@ type CsvCheckRequest struct {
 
 func (x *CsvCheckRequest) Reset() {
 	*x = CsvCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23901,7 +25772,7 @@ func (x *CsvCheckRequest) String() string {
 func (*CsvCheckRequest) ProtoMessage() {}
 
 func (x *CsvCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23914,7 +25785,7 @@ func (x *CsvCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvCheckRequest.ProtoReflect.Descriptor instead.
 func (*CsvCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{361}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{386}
 }
 
 func (x *CsvCheckRequest) GetVolume() string {
@@ -23944,7 +25815,7 @@ type CsvCheckResponse struct {
 
 func (x *CsvCheckResponse) Reset() {
 	*x = CsvCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23956,7 +25827,7 @@ func (x *CsvCheckResponse) String() string {
 func (*CsvCheckResponse) ProtoMessage() {}
 
 func (x *CsvCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23969,7 +25840,7 @@ func (x *CsvCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvCheckResponse.ProtoReflect.Descriptor instead.
 func (*CsvCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{362}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{387}
 }
 
 func (x *CsvCheckResponse) GetNode() string {
@@ -24017,7 +25888,7 @@ type VolumeFinding struct {
 
 func (x *VolumeFinding) Reset() {
 	*x = VolumeFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24029,7 +25900,7 @@ func (x *VolumeFinding) String() string {
 func (*VolumeFinding) ProtoMessage() {}
 
 func (x *VolumeFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24042,7 +25913,7 @@ func (x *VolumeFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeFinding.ProtoReflect.Descriptor instead.
 func (*VolumeFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{363}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{388}
 }
 
 func (x *VolumeFinding) GetWhat() string {
@@ -24071,7 +25942,7 @@ type CsvMaintenanceRequest struct {
 
 func (x *CsvMaintenanceRequest) Reset() {
 	*x = CsvMaintenanceRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24083,7 +25954,7 @@ func (x *CsvMaintenanceRequest) String() string {
 func (*CsvMaintenanceRequest) ProtoMessage() {}
 
 func (x *CsvMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24096,7 +25967,7 @@ func (x *CsvMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*CsvMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{364}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{389}
 }
 
 func (x *CsvMaintenanceRequest) GetVolume() string {
@@ -24136,7 +26007,7 @@ type CsvMaintenanceResponse struct {
 
 func (x *CsvMaintenanceResponse) Reset() {
 	*x = CsvMaintenanceResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24148,7 +26019,7 @@ func (x *CsvMaintenanceResponse) String() string {
 func (*CsvMaintenanceResponse) ProtoMessage() {}
 
 func (x *CsvMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24161,7 +26032,7 @@ func (x *CsvMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*CsvMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{365}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{390}
 }
 
 func (x *CsvMaintenanceResponse) GetVolume() *VolumeInfo {
@@ -24181,7 +26052,7 @@ type CsvSetRequest struct {
 
 func (x *CsvSetRequest) Reset() {
 	*x = CsvSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24193,7 +26064,7 @@ func (x *CsvSetRequest) String() string {
 func (*CsvSetRequest) ProtoMessage() {}
 
 func (x *CsvSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24206,7 +26077,7 @@ func (x *CsvSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvSetRequest.ProtoReflect.Descriptor instead.
 func (*CsvSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{366}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{391}
 }
 
 func (x *CsvSetRequest) GetVolume() string {
@@ -24232,7 +26103,7 @@ type CsvSetResponse struct {
 
 func (x *CsvSetResponse) Reset() {
 	*x = CsvSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24244,7 +26115,7 @@ func (x *CsvSetResponse) String() string {
 func (*CsvSetResponse) ProtoMessage() {}
 
 func (x *CsvSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24257,7 +26128,7 @@ func (x *CsvSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvSetResponse.ProtoReflect.Descriptor instead.
 func (*CsvSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{367}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{392}
 }
 
 func (x *CsvSetResponse) GetVolume() *VolumeInfo {
@@ -24278,7 +26149,7 @@ type CsvUnmapRequest struct {
 
 func (x *CsvUnmapRequest) Reset() {
 	*x = CsvUnmapRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24290,7 +26161,7 @@ func (x *CsvUnmapRequest) String() string {
 func (*CsvUnmapRequest) ProtoMessage() {}
 
 func (x *CsvUnmapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24303,7 +26174,7 @@ func (x *CsvUnmapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvUnmapRequest.ProtoReflect.Descriptor instead.
 func (*CsvUnmapRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{368}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{393}
 }
 
 func (x *CsvUnmapRequest) GetVolume() string {
@@ -24336,7 +26207,7 @@ type CsvUnmapResponse struct {
 
 func (x *CsvUnmapResponse) Reset() {
 	*x = CsvUnmapResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24348,7 +26219,7 @@ func (x *CsvUnmapResponse) String() string {
 func (*CsvUnmapResponse) ProtoMessage() {}
 
 func (x *CsvUnmapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24361,7 +26232,7 @@ func (x *CsvUnmapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvUnmapResponse.ProtoReflect.Descriptor instead.
 func (*CsvUnmapResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{369}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{394}
 }
 
 func (x *CsvUnmapResponse) GetVolume() *VolumeInfo {
@@ -24381,7 +26252,7 @@ type TestUnmapRequest struct {
 
 func (x *TestUnmapRequest) Reset() {
 	*x = TestUnmapRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24393,7 +26264,7 @@ func (x *TestUnmapRequest) String() string {
 func (*TestUnmapRequest) ProtoMessage() {}
 
 func (x *TestUnmapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24406,7 +26277,7 @@ func (x *TestUnmapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestUnmapRequest.ProtoReflect.Descriptor instead.
 func (*TestUnmapRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{370}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{395}
 }
 
 func (x *TestUnmapRequest) GetVolume() string {
@@ -24435,7 +26306,7 @@ type TestUnmapResponse struct {
 
 func (x *TestUnmapResponse) Reset() {
 	*x = TestUnmapResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24447,7 +26318,7 @@ func (x *TestUnmapResponse) String() string {
 func (*TestUnmapResponse) ProtoMessage() {}
 
 func (x *TestUnmapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24460,7 +26331,7 @@ func (x *TestUnmapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestUnmapResponse.ProtoReflect.Descriptor instead.
 func (*TestUnmapResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{371}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{396}
 }
 
 func (x *TestUnmapResponse) GetUnsupported() string {
@@ -24500,7 +26371,7 @@ type CsvRemoveRequest struct {
 
 func (x *CsvRemoveRequest) Reset() {
 	*x = CsvRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24512,7 +26383,7 @@ func (x *CsvRemoveRequest) String() string {
 func (*CsvRemoveRequest) ProtoMessage() {}
 
 func (x *CsvRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24525,7 +26396,7 @@ func (x *CsvRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvRemoveRequest.ProtoReflect.Descriptor instead.
 func (*CsvRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{372}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{397}
 }
 
 func (x *CsvRemoveRequest) GetVolume() string {
@@ -24545,7 +26416,7 @@ type CsvRemoveResponse struct {
 
 func (x *CsvRemoveResponse) Reset() {
 	*x = CsvRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24557,7 +26428,7 @@ func (x *CsvRemoveResponse) String() string {
 func (*CsvRemoveResponse) ProtoMessage() {}
 
 func (x *CsvRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24570,7 +26441,7 @@ func (x *CsvRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvRemoveResponse.ProtoReflect.Descriptor instead.
 func (*CsvRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{373}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{398}
 }
 
 func (x *CsvRemoveResponse) GetDisk() string {
@@ -24599,7 +26470,7 @@ type AnswerDirectoryRequest struct {
 
 func (x *AnswerDirectoryRequest) Reset() {
 	*x = AnswerDirectoryRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24611,7 +26482,7 @@ func (x *AnswerDirectoryRequest) String() string {
 func (*AnswerDirectoryRequest) ProtoMessage() {}
 
 func (x *AnswerDirectoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24624,7 +26495,7 @@ func (x *AnswerDirectoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerDirectoryRequest.ProtoReflect.Descriptor instead.
 func (*AnswerDirectoryRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{374}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{399}
 }
 
 func (x *AnswerDirectoryRequest) GetPath() string {
@@ -24665,7 +26536,7 @@ type AnswerDirectoryResponse struct {
 
 func (x *AnswerDirectoryResponse) Reset() {
 	*x = AnswerDirectoryResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24677,7 +26548,7 @@ func (x *AnswerDirectoryResponse) String() string {
 func (*AnswerDirectoryResponse) ProtoMessage() {}
 
 func (x *AnswerDirectoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24690,7 +26561,7 @@ func (x *AnswerDirectoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerDirectoryResponse.ProtoReflect.Descriptor instead.
 func (*AnswerDirectoryResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{375}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{400}
 }
 
 func (x *AnswerDirectoryResponse) GetKind() string {
@@ -24717,7 +26588,7 @@ type GrowVolumeRequest struct {
 
 func (x *GrowVolumeRequest) Reset() {
 	*x = GrowVolumeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24729,7 +26600,7 @@ func (x *GrowVolumeRequest) String() string {
 func (*GrowVolumeRequest) ProtoMessage() {}
 
 func (x *GrowVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24742,7 +26613,7 @@ func (x *GrowVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrowVolumeRequest.ProtoReflect.Descriptor instead.
 func (*GrowVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{376}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{401}
 }
 
 func (x *GrowVolumeRequest) GetVolume() string {
@@ -24770,7 +26641,7 @@ type GrowVolumeResponse struct {
 
 func (x *GrowVolumeResponse) Reset() {
 	*x = GrowVolumeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24782,7 +26653,7 @@ func (x *GrowVolumeResponse) String() string {
 func (*GrowVolumeResponse) ProtoMessage() {}
 
 func (x *GrowVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24795,7 +26666,7 @@ func (x *GrowVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrowVolumeResponse.ProtoReflect.Descriptor instead.
 func (*GrowVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{377}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{402}
 }
 
 func (x *GrowVolumeResponse) GetLunSize() int64 {
@@ -24828,7 +26699,7 @@ type CsvTrafficRequest struct {
 
 func (x *CsvTrafficRequest) Reset() {
 	*x = CsvTrafficRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24840,7 +26711,7 @@ func (x *CsvTrafficRequest) String() string {
 func (*CsvTrafficRequest) ProtoMessage() {}
 
 func (x *CsvTrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24853,7 +26724,7 @@ func (x *CsvTrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvTrafficRequest.ProtoReflect.Descriptor instead.
 func (*CsvTrafficRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{403}
 }
 
 func (x *CsvTrafficRequest) GetLocal() bool {
@@ -24872,7 +26743,7 @@ type CsvTrafficResponse struct {
 
 func (x *CsvTrafficResponse) Reset() {
 	*x = CsvTrafficResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24884,7 +26755,7 @@ func (x *CsvTrafficResponse) String() string {
 func (*CsvTrafficResponse) ProtoMessage() {}
 
 func (x *CsvTrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24897,7 +26768,7 @@ func (x *CsvTrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvTrafficResponse.ProtoReflect.Descriptor instead.
 func (*CsvTrafficResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{379}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{404}
 }
 
 func (x *CsvTrafficResponse) GetTraffic() []*VolumeTraffic {
@@ -24919,7 +26790,7 @@ type VolumeTraffic struct {
 
 func (x *VolumeTraffic) Reset() {
 	*x = VolumeTraffic{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24931,7 +26802,7 @@ func (x *VolumeTraffic) String() string {
 func (*VolumeTraffic) ProtoMessage() {}
 
 func (x *VolumeTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24944,7 +26815,7 @@ func (x *VolumeTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTraffic.ProtoReflect.Descriptor instead.
 func (*VolumeTraffic) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{380}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{405}
 }
 
 func (x *VolumeTraffic) GetVolume() string {
@@ -24984,7 +26855,7 @@ type CsvGrowRequest struct {
 
 func (x *CsvGrowRequest) Reset() {
 	*x = CsvGrowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24996,7 +26867,7 @@ func (x *CsvGrowRequest) String() string {
 func (*CsvGrowRequest) ProtoMessage() {}
 
 func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25009,7 +26880,7 @@ func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowRequest.ProtoReflect.Descriptor instead.
 func (*CsvGrowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{381}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{406}
 }
 
 func (x *CsvGrowRequest) GetVolume() string {
@@ -25031,7 +26902,7 @@ type CsvGrowResponse struct {
 
 func (x *CsvGrowResponse) Reset() {
 	*x = CsvGrowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25043,7 +26914,7 @@ func (x *CsvGrowResponse) String() string {
 func (*CsvGrowResponse) ProtoMessage() {}
 
 func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25056,7 +26927,7 @@ func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowResponse.ProtoReflect.Descriptor instead.
 func (*CsvGrowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{382}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{407}
 }
 
 func (x *CsvGrowResponse) GetVolume() *VolumeInfo {
@@ -25097,7 +26968,7 @@ type CsvMoveRequest struct {
 
 func (x *CsvMoveRequest) Reset() {
 	*x = CsvMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25109,7 +26980,7 @@ func (x *CsvMoveRequest) String() string {
 func (*CsvMoveRequest) ProtoMessage() {}
 
 func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25122,7 +26993,7 @@ func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveRequest.ProtoReflect.Descriptor instead.
 func (*CsvMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{383}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{408}
 }
 
 func (x *CsvMoveRequest) GetVolume() string {
@@ -25148,7 +27019,7 @@ type CsvMoveResponse struct {
 
 func (x *CsvMoveResponse) Reset() {
 	*x = CsvMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25160,7 +27031,7 @@ func (x *CsvMoveResponse) String() string {
 func (*CsvMoveResponse) ProtoMessage() {}
 
 func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25173,7 +27044,7 @@ func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveResponse.ProtoReflect.Descriptor instead.
 func (*CsvMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{384}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{409}
 }
 
 func (x *CsvMoveResponse) GetVolume() *VolumeInfo {
@@ -25202,7 +27073,7 @@ type VmCreateRequest struct {
 
 func (x *VmCreateRequest) Reset() {
 	*x = VmCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25214,7 +27085,7 @@ func (x *VmCreateRequest) String() string {
 func (*VmCreateRequest) ProtoMessage() {}
 
 func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25227,7 +27098,7 @@ func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{385}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{410}
 }
 
 func (x *VmCreateRequest) GetName() string {
@@ -25322,7 +27193,7 @@ type CloudInit struct {
 
 func (x *CloudInit) Reset() {
 	*x = CloudInit{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25334,7 +27205,7 @@ func (x *CloudInit) String() string {
 func (*CloudInit) ProtoMessage() {}
 
 func (x *CloudInit) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25347,7 +27218,7 @@ func (x *CloudInit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudInit.ProtoReflect.Descriptor instead.
 func (*CloudInit) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{386}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{411}
 }
 
 func (x *CloudInit) GetUserData() []byte {
@@ -25417,7 +27288,7 @@ type VmHardware struct {
 
 func (x *VmHardware) Reset() {
 	*x = VmHardware{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25429,7 +27300,7 @@ func (x *VmHardware) String() string {
 func (*VmHardware) ProtoMessage() {}
 
 func (x *VmHardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25442,7 +27313,7 @@ func (x *VmHardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmHardware.ProtoReflect.Descriptor instead.
 func (*VmHardware) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{387}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{412}
 }
 
 func (x *VmHardware) GetOs() string {
@@ -25561,7 +27432,7 @@ type VmCreateResponse struct {
 
 func (x *VmCreateResponse) Reset() {
 	*x = VmCreateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25573,7 +27444,7 @@ func (x *VmCreateResponse) String() string {
 func (*VmCreateResponse) ProtoMessage() {}
 
 func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25586,7 +27457,7 @@ func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{388}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{413}
 }
 
 func (x *VmCreateResponse) GetFolder() string {
@@ -25638,7 +27509,7 @@ type VmImportRequest struct {
 
 func (x *VmImportRequest) Reset() {
 	*x = VmImportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25650,7 +27521,7 @@ func (x *VmImportRequest) String() string {
 func (*VmImportRequest) ProtoMessage() {}
 
 func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25663,7 +27534,7 @@ func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportRequest.ProtoReflect.Descriptor instead.
 func (*VmImportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{389}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{414}
 }
 
 func (x *VmImportRequest) GetName() string {
@@ -25810,7 +27681,7 @@ type ImportNetwork struct {
 
 func (x *ImportNetwork) Reset() {
 	*x = ImportNetwork{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25822,7 +27693,7 @@ func (x *ImportNetwork) String() string {
 func (*ImportNetwork) ProtoMessage() {}
 
 func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25835,7 +27706,7 @@ func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportNetwork.ProtoReflect.Descriptor instead.
 func (*ImportNetwork) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{390}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{415}
 }
 
 func (x *ImportNetwork) GetFrom() string {
@@ -25882,7 +27753,7 @@ type VmImportResponse struct {
 
 func (x *VmImportResponse) Reset() {
 	*x = VmImportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25894,7 +27765,7 @@ func (x *VmImportResponse) String() string {
 func (*VmImportResponse) ProtoMessage() {}
 
 func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25907,7 +27778,7 @@ func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportResponse.ProtoReflect.Descriptor instead.
 func (*VmImportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{391}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{416}
 }
 
 func (x *VmImportResponse) GetName() string {
@@ -26069,7 +27940,7 @@ type ImportedDisk struct {
 
 func (x *ImportedDisk) Reset() {
 	*x = ImportedDisk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26081,7 +27952,7 @@ func (x *ImportedDisk) String() string {
 func (*ImportedDisk) ProtoMessage() {}
 
 func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26094,7 +27965,7 @@ func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedDisk.ProtoReflect.Descriptor instead.
 func (*ImportedDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{392}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{417}
 }
 
 func (x *ImportedDisk) GetFile() string {
@@ -26137,7 +28008,7 @@ type ImportedCard struct {
 
 func (x *ImportedCard) Reset() {
 	*x = ImportedCard{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26149,7 +28020,7 @@ func (x *ImportedCard) String() string {
 func (*ImportedCard) ProtoMessage() {}
 
 func (x *ImportedCard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26162,7 +28033,7 @@ func (x *ImportedCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedCard.ProtoReflect.Descriptor instead.
 func (*ImportedCard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{393}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{418}
 }
 
 func (x *ImportedCard) GetFrom() string {
@@ -26202,7 +28073,7 @@ type VmCreateProgressRequest struct {
 
 func (x *VmCreateProgressRequest) Reset() {
 	*x = VmCreateProgressRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26214,7 +28085,7 @@ func (x *VmCreateProgressRequest) String() string {
 func (*VmCreateProgressRequest) ProtoMessage() {}
 
 func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26227,7 +28098,7 @@ func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{394}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{419}
 }
 
 func (x *VmCreateProgressRequest) GetName() string {
@@ -26247,7 +28118,7 @@ type VmCreateProgressResponse struct {
 
 func (x *VmCreateProgressResponse) Reset() {
 	*x = VmCreateProgressResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26259,7 +28130,7 @@ func (x *VmCreateProgressResponse) String() string {
 func (*VmCreateProgressResponse) ProtoMessage() {}
 
 func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26272,7 +28143,7 @@ func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{395}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{420}
 }
 
 func (x *VmCreateProgressResponse) GetCopied() int64 {
@@ -26301,7 +28172,7 @@ type VmAddRequest struct {
 
 func (x *VmAddRequest) Reset() {
 	*x = VmAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26313,7 +28184,7 @@ func (x *VmAddRequest) String() string {
 func (*VmAddRequest) ProtoMessage() {}
 
 func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26326,7 +28197,7 @@ func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddRequest.ProtoReflect.Descriptor instead.
 func (*VmAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{396}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{421}
 }
 
 func (x *VmAddRequest) GetName() string {
@@ -26366,7 +28237,7 @@ type VmAddResponse struct {
 
 func (x *VmAddResponse) Reset() {
 	*x = VmAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26378,7 +28249,7 @@ func (x *VmAddResponse) String() string {
 func (*VmAddResponse) ProtoMessage() {}
 
 func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26391,7 +28262,7 @@ func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddResponse.ProtoReflect.Descriptor instead.
 func (*VmAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{397}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{422}
 }
 
 func (x *VmAddResponse) GetGroup() *GroupInfo {
@@ -26411,7 +28282,7 @@ type VmRemoveRequest struct {
 
 func (x *VmRemoveRequest) Reset() {
 	*x = VmRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26423,7 +28294,7 @@ func (x *VmRemoveRequest) String() string {
 func (*VmRemoveRequest) ProtoMessage() {}
 
 func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26436,7 +28307,7 @@ func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveRequest.ProtoReflect.Descriptor instead.
 func (*VmRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{398}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{423}
 }
 
 func (x *VmRemoveRequest) GetName() string {
@@ -26461,7 +28332,7 @@ type VmRemoveResponse struct {
 
 func (x *VmRemoveResponse) Reset() {
 	*x = VmRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26473,7 +28344,7 @@ func (x *VmRemoveResponse) String() string {
 func (*VmRemoveResponse) ProtoMessage() {}
 
 func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26486,7 +28357,7 @@ func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveResponse.ProtoReflect.Descriptor instead.
 func (*VmRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{399}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{424}
 }
 
 type VmDeleteRequest struct {
@@ -26500,7 +28371,7 @@ type VmDeleteRequest struct {
 
 func (x *VmDeleteRequest) Reset() {
 	*x = VmDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26512,7 +28383,7 @@ func (x *VmDeleteRequest) String() string {
 func (*VmDeleteRequest) ProtoMessage() {}
 
 func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26525,7 +28396,7 @@ func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteRequest.ProtoReflect.Descriptor instead.
 func (*VmDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{400}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{425}
 }
 
 func (x *VmDeleteRequest) GetName() string {
@@ -26565,7 +28436,7 @@ type VmDeleteResponse struct {
 
 func (x *VmDeleteResponse) Reset() {
 	*x = VmDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26577,7 +28448,7 @@ func (x *VmDeleteResponse) String() string {
 func (*VmDeleteResponse) ProtoMessage() {}
 
 func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26590,7 +28461,7 @@ func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteResponse.ProtoReflect.Descriptor instead.
 func (*VmDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{401}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{426}
 }
 
 func (x *VmDeleteResponse) GetFolder() string {
@@ -26662,7 +28533,7 @@ type VmCloneRequest struct {
 
 func (x *VmCloneRequest) Reset() {
 	*x = VmCloneRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26674,7 +28545,7 @@ func (x *VmCloneRequest) String() string {
 func (*VmCloneRequest) ProtoMessage() {}
 
 func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26687,7 +28558,7 @@ func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneRequest.ProtoReflect.Descriptor instead.
 func (*VmCloneRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{402}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{427}
 }
 
 func (x *VmCloneRequest) GetName() string {
@@ -26735,7 +28606,7 @@ type VmCloneResponse struct {
 
 func (x *VmCloneResponse) Reset() {
 	*x = VmCloneResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26747,7 +28618,7 @@ func (x *VmCloneResponse) String() string {
 func (*VmCloneResponse) ProtoMessage() {}
 
 func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26760,7 +28631,7 @@ func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneResponse.ProtoReflect.Descriptor instead.
 func (*VmCloneResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{403}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{428}
 }
 
 func (x *VmCloneResponse) GetFolder() string {
@@ -26787,7 +28658,7 @@ type VmTemplateRequest struct {
 
 func (x *VmTemplateRequest) Reset() {
 	*x = VmTemplateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26799,7 +28670,7 @@ func (x *VmTemplateRequest) String() string {
 func (*VmTemplateRequest) ProtoMessage() {}
 
 func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26812,7 +28683,7 @@ func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateRequest.ProtoReflect.Descriptor instead.
 func (*VmTemplateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{404}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{429}
 }
 
 func (x *VmTemplateRequest) GetName() string {
@@ -26838,7 +28709,7 @@ type VmTemplateResponse struct {
 
 func (x *VmTemplateResponse) Reset() {
 	*x = VmTemplateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26850,7 +28721,7 @@ func (x *VmTemplateResponse) String() string {
 func (*VmTemplateResponse) ProtoMessage() {}
 
 func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26863,7 +28734,7 @@ func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateResponse.ProtoReflect.Descriptor instead.
 func (*VmTemplateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{405}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{430}
 }
 
 func (x *VmTemplateResponse) GetFolder() string {
@@ -26883,7 +28754,7 @@ type VmRenameRequest struct {
 
 func (x *VmRenameRequest) Reset() {
 	*x = VmRenameRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26895,7 +28766,7 @@ func (x *VmRenameRequest) String() string {
 func (*VmRenameRequest) ProtoMessage() {}
 
 func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26908,7 +28779,7 @@ func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameRequest.ProtoReflect.Descriptor instead.
 func (*VmRenameRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{406}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{431}
 }
 
 func (x *VmRenameRequest) GetName() string {
@@ -26934,7 +28805,7 @@ type VmRenameResponse struct {
 
 func (x *VmRenameResponse) Reset() {
 	*x = VmRenameResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26946,7 +28817,7 @@ func (x *VmRenameResponse) String() string {
 func (*VmRenameResponse) ProtoMessage() {}
 
 func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26959,7 +28830,7 @@ func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameResponse.ProtoReflect.Descriptor instead.
 func (*VmRenameResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{407}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{432}
 }
 
 func (x *VmRenameResponse) GetFolder() string {
@@ -26981,7 +28852,7 @@ type StartPlace struct {
 
 func (x *StartPlace) Reset() {
 	*x = StartPlace{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26993,7 +28864,7 @@ func (x *StartPlace) String() string {
 func (*StartPlace) ProtoMessage() {}
 
 func (x *StartPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27006,7 +28877,7 @@ func (x *StartPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartPlace.ProtoReflect.Descriptor instead.
 func (*StartPlace) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{408}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{433}
 }
 
 func (x *StartPlace) GetNode() string {
@@ -27042,7 +28913,7 @@ type VmStartRequest struct {
 
 func (x *VmStartRequest) Reset() {
 	*x = VmStartRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27054,7 +28925,7 @@ func (x *VmStartRequest) String() string {
 func (*VmStartRequest) ProtoMessage() {}
 
 func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27067,7 +28938,7 @@ func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartRequest.ProtoReflect.Descriptor instead.
 func (*VmStartRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{409}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{434}
 }
 
 func (x *VmStartRequest) GetName() string {
@@ -27112,7 +28983,7 @@ type VmStartResponse struct {
 
 func (x *VmStartResponse) Reset() {
 	*x = VmStartResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27124,7 +28995,7 @@ func (x *VmStartResponse) String() string {
 func (*VmStartResponse) ProtoMessage() {}
 
 func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27137,7 +29008,7 @@ func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartResponse.ProtoReflect.Descriptor instead.
 func (*VmStartResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{410}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{435}
 }
 
 func (x *VmStartResponse) GetGroup() *GroupInfo {
@@ -27193,7 +29064,7 @@ type VmControlRequest struct {
 
 func (x *VmControlRequest) Reset() {
 	*x = VmControlRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27205,7 +29076,7 @@ func (x *VmControlRequest) String() string {
 func (*VmControlRequest) ProtoMessage() {}
 
 func (x *VmControlRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27218,7 +29089,7 @@ func (x *VmControlRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmControlRequest.ProtoReflect.Descriptor instead.
 func (*VmControlRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{411}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{436}
 }
 
 func (x *VmControlRequest) GetName() string {
@@ -27252,7 +29123,7 @@ type VmControlResponse struct {
 
 func (x *VmControlResponse) Reset() {
 	*x = VmControlResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27264,7 +29135,7 @@ func (x *VmControlResponse) String() string {
 func (*VmControlResponse) ProtoMessage() {}
 
 func (x *VmControlResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27277,7 +29148,7 @@ func (x *VmControlResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmControlResponse.ProtoReflect.Descriptor instead.
 func (*VmControlResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{412}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{437}
 }
 
 func (x *VmControlResponse) GetGroup() *GroupInfo {
@@ -27306,7 +29177,7 @@ type GuestDetails struct {
 
 func (x *GuestDetails) Reset() {
 	*x = GuestDetails{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27318,7 +29189,7 @@ func (x *GuestDetails) String() string {
 func (*GuestDetails) ProtoMessage() {}
 
 func (x *GuestDetails) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27331,7 +29202,7 @@ func (x *GuestDetails) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuestDetails.ProtoReflect.Descriptor instead.
 func (*GuestDetails) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{413}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{438}
 }
 
 func (x *GuestDetails) GetHostName() string {
@@ -27370,7 +29241,7 @@ type VmStopRequest struct {
 
 func (x *VmStopRequest) Reset() {
 	*x = VmStopRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27382,7 +29253,7 @@ func (x *VmStopRequest) String() string {
 func (*VmStopRequest) ProtoMessage() {}
 
 func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27395,7 +29266,7 @@ func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopRequest.ProtoReflect.Descriptor instead.
 func (*VmStopRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{414}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{439}
 }
 
 func (x *VmStopRequest) GetName() string {
@@ -27457,7 +29328,7 @@ type VmStopResponse struct {
 
 func (x *VmStopResponse) Reset() {
 	*x = VmStopResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27469,7 +29340,7 @@ func (x *VmStopResponse) String() string {
 func (*VmStopResponse) ProtoMessage() {}
 
 func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27482,7 +29353,7 @@ func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopResponse.ProtoReflect.Descriptor instead.
 func (*VmStopResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{415}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{440}
 }
 
 func (x *VmStopResponse) GetGroup() *GroupInfo {
@@ -27509,7 +29380,7 @@ type VmSaveRequest struct {
 
 func (x *VmSaveRequest) Reset() {
 	*x = VmSaveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27521,7 +29392,7 @@ func (x *VmSaveRequest) String() string {
 func (*VmSaveRequest) ProtoMessage() {}
 
 func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27534,7 +29405,7 @@ func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveRequest.ProtoReflect.Descriptor instead.
 func (*VmSaveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{416}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{441}
 }
 
 func (x *VmSaveRequest) GetName() string {
@@ -27560,7 +29431,7 @@ type VmSaveResponse struct {
 
 func (x *VmSaveResponse) Reset() {
 	*x = VmSaveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27572,7 +29443,7 @@ func (x *VmSaveResponse) String() string {
 func (*VmSaveResponse) ProtoMessage() {}
 
 func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27585,7 +29456,7 @@ func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveResponse.ProtoReflect.Descriptor instead.
 func (*VmSaveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{417}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{442}
 }
 
 func (x *VmSaveResponse) GetGroup() *GroupInfo {
@@ -27614,7 +29485,7 @@ type PeerInfo struct {
 
 func (x *PeerInfo) Reset() {
 	*x = PeerInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27626,7 +29497,7 @@ func (x *PeerInfo) String() string {
 func (*PeerInfo) ProtoMessage() {}
 
 func (x *PeerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27639,7 +29510,7 @@ func (x *PeerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerInfo.ProtoReflect.Descriptor instead.
 func (*PeerInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{418}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{443}
 }
 
 func (x *PeerInfo) GetName() string {
@@ -27722,7 +29593,7 @@ type PeerEnrollRequest struct {
 
 func (x *PeerEnrollRequest) Reset() {
 	*x = PeerEnrollRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27734,7 +29605,7 @@ func (x *PeerEnrollRequest) String() string {
 func (*PeerEnrollRequest) ProtoMessage() {}
 
 func (x *PeerEnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27747,7 +29618,7 @@ func (x *PeerEnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEnrollRequest.ProtoReflect.Descriptor instead.
 func (*PeerEnrollRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{419}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{444}
 }
 
 func (x *PeerEnrollRequest) GetAddresses() []string {
@@ -27774,7 +29645,7 @@ type PeerEnrollResponse struct {
 
 func (x *PeerEnrollResponse) Reset() {
 	*x = PeerEnrollResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27786,7 +29657,7 @@ func (x *PeerEnrollResponse) String() string {
 func (*PeerEnrollResponse) ProtoMessage() {}
 
 func (x *PeerEnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27799,7 +29670,7 @@ func (x *PeerEnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEnrollResponse.ProtoReflect.Descriptor instead.
 func (*PeerEnrollResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{420}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{445}
 }
 
 func (x *PeerEnrollResponse) GetLine() string {
@@ -27827,7 +29698,7 @@ type PeerAddRequest struct {
 
 func (x *PeerAddRequest) Reset() {
 	*x = PeerAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27839,7 +29710,7 @@ func (x *PeerAddRequest) String() string {
 func (*PeerAddRequest) ProtoMessage() {}
 
 func (x *PeerAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27852,7 +29723,7 @@ func (x *PeerAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAddRequest.ProtoReflect.Descriptor instead.
 func (*PeerAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{421}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{446}
 }
 
 func (x *PeerAddRequest) GetLine() string {
@@ -27887,7 +29758,7 @@ type PeerSetRequest struct {
 
 func (x *PeerSetRequest) Reset() {
 	*x = PeerSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27899,7 +29770,7 @@ func (x *PeerSetRequest) String() string {
 func (*PeerSetRequest) ProtoMessage() {}
 
 func (x *PeerSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27912,7 +29783,7 @@ func (x *PeerSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSetRequest.ProtoReflect.Descriptor instead.
 func (*PeerSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{422}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{447}
 }
 
 func (x *PeerSetRequest) GetName() string {
@@ -27945,7 +29816,7 @@ type PeerRequest struct {
 
 func (x *PeerRequest) Reset() {
 	*x = PeerRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27957,7 +29828,7 @@ func (x *PeerRequest) String() string {
 func (*PeerRequest) ProtoMessage() {}
 
 func (x *PeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27970,7 +29841,7 @@ func (x *PeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRequest.ProtoReflect.Descriptor instead.
 func (*PeerRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{423}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{448}
 }
 
 func (x *PeerRequest) GetName() string {
@@ -28001,7 +29872,7 @@ type ReplicaInfo struct {
 
 func (x *ReplicaInfo) Reset() {
 	*x = ReplicaInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28013,7 +29884,7 @@ func (x *ReplicaInfo) String() string {
 func (*ReplicaInfo) ProtoMessage() {}
 
 func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28026,7 +29897,7 @@ func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{424}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{449}
 }
 
 func (x *ReplicaInfo) GetMachine() string {
@@ -28121,7 +29992,7 @@ type ReplicaListRequest struct {
 
 func (x *ReplicaListRequest) Reset() {
 	*x = ReplicaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28133,7 +30004,7 @@ func (x *ReplicaListRequest) String() string {
 func (*ReplicaListRequest) ProtoMessage() {}
 
 func (x *ReplicaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28146,7 +30017,7 @@ func (x *ReplicaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaListRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{425}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{450}
 }
 
 type ReplicaListResponse struct {
@@ -28159,7 +30030,7 @@ type ReplicaListResponse struct {
 
 func (x *ReplicaListResponse) Reset() {
 	*x = ReplicaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28171,7 +30042,7 @@ func (x *ReplicaListResponse) String() string {
 func (*ReplicaListResponse) ProtoMessage() {}
 
 func (x *ReplicaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28184,7 +30055,7 @@ func (x *ReplicaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaListResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{426}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{451}
 }
 
 func (x *ReplicaListResponse) GetReplicas() []*ReplicaInfo {
@@ -28211,7 +30082,7 @@ type ReplicaRequest struct {
 
 func (x *ReplicaRequest) Reset() {
 	*x = ReplicaRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28223,7 +30094,7 @@ func (x *ReplicaRequest) String() string {
 func (*ReplicaRequest) ProtoMessage() {}
 
 func (x *ReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28236,7 +30107,7 @@ func (x *ReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{427}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{452}
 }
 
 func (x *ReplicaRequest) GetMachine() string {
@@ -28265,7 +30136,7 @@ type ReplicaPointInfo struct {
 
 func (x *ReplicaPointInfo) Reset() {
 	*x = ReplicaPointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28277,7 +30148,7 @@ func (x *ReplicaPointInfo) String() string {
 func (*ReplicaPointInfo) ProtoMessage() {}
 
 func (x *ReplicaPointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28290,7 +30161,7 @@ func (x *ReplicaPointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaPointInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaPointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{428}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{453}
 }
 
 func (x *ReplicaPointInfo) GetId() string {
@@ -28330,7 +30201,7 @@ type ReplicaPointsResponse struct {
 
 func (x *ReplicaPointsResponse) Reset() {
 	*x = ReplicaPointsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28342,7 +30213,7 @@ func (x *ReplicaPointsResponse) String() string {
 func (*ReplicaPointsResponse) ProtoMessage() {}
 
 func (x *ReplicaPointsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28355,7 +30226,7 @@ func (x *ReplicaPointsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaPointsResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaPointsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{429}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{454}
 }
 
 func (x *ReplicaPointsResponse) GetPoints() []*ReplicaPointInfo {
@@ -28377,7 +30248,7 @@ type ReplicaEnableRequest struct {
 
 func (x *ReplicaEnableRequest) Reset() {
 	*x = ReplicaEnableRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28389,7 +30260,7 @@ func (x *ReplicaEnableRequest) String() string {
 func (*ReplicaEnableRequest) ProtoMessage() {}
 
 func (x *ReplicaEnableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28402,7 +30273,7 @@ func (x *ReplicaEnableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaEnableRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaEnableRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{430}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{455}
 }
 
 func (x *ReplicaEnableRequest) GetMachine() string {
@@ -28446,7 +30317,7 @@ type ReplicaFailoverRequest struct {
 
 func (x *ReplicaFailoverRequest) Reset() {
 	*x = ReplicaFailoverRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28458,7 +30329,7 @@ func (x *ReplicaFailoverRequest) String() string {
 func (*ReplicaFailoverRequest) ProtoMessage() {}
 
 func (x *ReplicaFailoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28471,7 +30342,7 @@ func (x *ReplicaFailoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaFailoverRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaFailoverRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{431}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{456}
 }
 
 func (x *ReplicaFailoverRequest) GetMachine() string {
@@ -28509,6 +30380,103 @@ func (x *ReplicaFailoverRequest) GetStart() *EarlyStart {
 	return nil
 }
 
+type ReplicaFailoverCheckResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Notes         []*FailoverNote        `protobuf:"bytes,1,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaFailoverCheckResponse) Reset() {
+	*x = ReplicaFailoverCheckResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaFailoverCheckResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaFailoverCheckResponse) ProtoMessage() {}
+
+func (x *ReplicaFailoverCheckResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaFailoverCheckResponse.ProtoReflect.Descriptor instead.
+func (*ReplicaFailoverCheckResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{457}
+}
+
+func (x *ReplicaFailoverCheckResponse) GetNotes() []*FailoverNote {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+// FailoverNote is a sentence for the confirmation of a failover.
+type FailoverNote struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	CodedText     *messagepb.Message     `protobuf:"bytes,2,opt,name=coded_text,json=codedText,proto3" json:"coded_text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailoverNote) Reset() {
+	*x = FailoverNote{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailoverNote) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailoverNote) ProtoMessage() {}
+
+func (x *FailoverNote) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailoverNote.ProtoReflect.Descriptor instead.
+func (*FailoverNote) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{458}
+}
+
+func (x *FailoverNote) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *FailoverNote) GetCodedText() *messagepb.Message {
+	if x != nil {
+		return x.CodedText
+	}
+	return nil
+}
+
 type ReplicaTestRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
@@ -28522,7 +30490,7 @@ type ReplicaTestRequest struct {
 
 func (x *ReplicaTestRequest) Reset() {
 	*x = ReplicaTestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28534,7 +30502,7 @@ func (x *ReplicaTestRequest) String() string {
 func (*ReplicaTestRequest) ProtoMessage() {}
 
 func (x *ReplicaTestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28547,7 +30515,7 @@ func (x *ReplicaTestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaTestRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaTestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{432}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{459}
 }
 
 func (x *ReplicaTestRequest) GetMachine() string {
@@ -28602,7 +30570,7 @@ type ReplicaUpdate struct {
 
 func (x *ReplicaUpdate) Reset() {
 	*x = ReplicaUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28614,7 +30582,7 @@ func (x *ReplicaUpdate) String() string {
 func (*ReplicaUpdate) ProtoMessage() {}
 
 func (x *ReplicaUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28627,7 +30595,7 @@ func (x *ReplicaUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaUpdate.ProtoReflect.Descriptor instead.
 func (*ReplicaUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{433}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{460}
 }
 
 func (x *ReplicaUpdate) GetStep() string {
@@ -28705,7 +30673,7 @@ type CheckpointInfo struct {
 
 func (x *CheckpointInfo) Reset() {
 	*x = CheckpointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28717,7 +30685,7 @@ func (x *CheckpointInfo) String() string {
 func (*CheckpointInfo) ProtoMessage() {}
 
 func (x *CheckpointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28730,7 +30698,7 @@ func (x *CheckpointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointInfo.ProtoReflect.Descriptor instead.
 func (*CheckpointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{434}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{461}
 }
 
 func (x *CheckpointInfo) GetId() uint64 {
@@ -28812,7 +30780,7 @@ type CheckpointListRequest struct {
 
 func (x *CheckpointListRequest) Reset() {
 	*x = CheckpointListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28824,7 +30792,7 @@ func (x *CheckpointListRequest) String() string {
 func (*CheckpointListRequest) ProtoMessage() {}
 
 func (x *CheckpointListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28837,7 +30805,7 @@ func (x *CheckpointListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointListRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{435}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{462}
 }
 
 func (x *CheckpointListRequest) GetName() string {
@@ -28862,7 +30830,7 @@ type CheckpointListResponse struct {
 
 func (x *CheckpointListResponse) Reset() {
 	*x = CheckpointListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28874,7 +30842,7 @@ func (x *CheckpointListResponse) String() string {
 func (*CheckpointListResponse) ProtoMessage() {}
 
 func (x *CheckpointListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28887,7 +30855,7 @@ func (x *CheckpointListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointListResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{436}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{463}
 }
 
 func (x *CheckpointListResponse) GetName() string {
@@ -28951,7 +30919,7 @@ type CheckpointCreateRequest struct {
 
 func (x *CheckpointCreateRequest) Reset() {
 	*x = CheckpointCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28963,7 +30931,7 @@ func (x *CheckpointCreateRequest) String() string {
 func (*CheckpointCreateRequest) ProtoMessage() {}
 
 func (x *CheckpointCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28976,7 +30944,7 @@ func (x *CheckpointCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointCreateRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{437}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{464}
 }
 
 func (x *CheckpointCreateRequest) GetName() string {
@@ -29019,7 +30987,7 @@ type CheckpointRevertRequest struct {
 
 func (x *CheckpointRevertRequest) Reset() {
 	*x = CheckpointRevertRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29031,7 +30999,7 @@ func (x *CheckpointRevertRequest) String() string {
 func (*CheckpointRevertRequest) ProtoMessage() {}
 
 func (x *CheckpointRevertRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29044,7 +31012,7 @@ func (x *CheckpointRevertRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{438}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{465}
 }
 
 func (x *CheckpointRevertRequest) GetName() string {
@@ -29086,7 +31054,7 @@ type CheckpointRevertResponse struct {
 
 func (x *CheckpointRevertResponse) Reset() {
 	*x = CheckpointRevertResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29098,7 +31066,7 @@ func (x *CheckpointRevertResponse) String() string {
 func (*CheckpointRevertResponse) ProtoMessage() {}
 
 func (x *CheckpointRevertResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29111,7 +31079,7 @@ func (x *CheckpointRevertResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{439}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{466}
 }
 
 func (x *CheckpointRevertResponse) GetCheckpoint() string {
@@ -29146,7 +31114,7 @@ type CheckpointDeleteRequest struct {
 
 func (x *CheckpointDeleteRequest) Reset() {
 	*x = CheckpointDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29158,7 +31126,7 @@ func (x *CheckpointDeleteRequest) String() string {
 func (*CheckpointDeleteRequest) ProtoMessage() {}
 
 func (x *CheckpointDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29171,7 +31139,7 @@ func (x *CheckpointDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDeleteRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{440}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{467}
 }
 
 func (x *CheckpointDeleteRequest) GetName() string {
@@ -29205,7 +31173,7 @@ type CheckpointDeleteResponse struct {
 
 func (x *CheckpointDeleteResponse) Reset() {
 	*x = CheckpointDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29217,7 +31185,7 @@ func (x *CheckpointDeleteResponse) String() string {
 func (*CheckpointDeleteResponse) ProtoMessage() {}
 
 func (x *CheckpointDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29230,7 +31198,7 @@ func (x *CheckpointDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDeleteResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{441}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{468}
 }
 
 func (x *CheckpointDeleteResponse) GetDeleted() []string {
@@ -29256,7 +31224,7 @@ type VmDiscardStateRequest struct {
 
 func (x *VmDiscardStateRequest) Reset() {
 	*x = VmDiscardStateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29268,7 +31236,7 @@ func (x *VmDiscardStateRequest) String() string {
 func (*VmDiscardStateRequest) ProtoMessage() {}
 
 func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29281,7 +31249,7 @@ func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateRequest.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{442}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{469}
 }
 
 func (x *VmDiscardStateRequest) GetName() string {
@@ -29300,7 +31268,7 @@ type VmDiscardStateResponse struct {
 
 func (x *VmDiscardStateResponse) Reset() {
 	*x = VmDiscardStateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29312,7 +31280,7 @@ func (x *VmDiscardStateResponse) String() string {
 func (*VmDiscardStateResponse) ProtoMessage() {}
 
 func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29325,7 +31293,7 @@ func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateResponse.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{443}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{470}
 }
 
 func (x *VmDiscardStateResponse) GetGroup() *GroupInfo {
@@ -29345,7 +31313,7 @@ type VmMoveRequest struct {
 
 func (x *VmMoveRequest) Reset() {
 	*x = VmMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29357,7 +31325,7 @@ func (x *VmMoveRequest) String() string {
 func (*VmMoveRequest) ProtoMessage() {}
 
 func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29370,7 +31338,7 @@ func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveRequest.ProtoReflect.Descriptor instead.
 func (*VmMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{444}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{471}
 }
 
 func (x *VmMoveRequest) GetName() string {
@@ -29396,7 +31364,7 @@ type VmMoveResponse struct {
 
 func (x *VmMoveResponse) Reset() {
 	*x = VmMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29408,7 +31376,7 @@ func (x *VmMoveResponse) String() string {
 func (*VmMoveResponse) ProtoMessage() {}
 
 func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29421,7 +31389,7 @@ func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveResponse.ProtoReflect.Descriptor instead.
 func (*VmMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{445}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{472}
 }
 
 func (x *VmMoveResponse) GetGroup() *GroupInfo {
@@ -29443,7 +31411,7 @@ type VmMediumRequest struct {
 
 func (x *VmMediumRequest) Reset() {
 	*x = VmMediumRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29455,7 +31423,7 @@ func (x *VmMediumRequest) String() string {
 func (*VmMediumRequest) ProtoMessage() {}
 
 func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29468,7 +31436,7 @@ func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumRequest.ProtoReflect.Descriptor instead.
 func (*VmMediumRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{446}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{473}
 }
 
 func (x *VmMediumRequest) GetName() string {
@@ -29509,7 +31477,7 @@ type VmMediumResponse struct {
 
 func (x *VmMediumResponse) Reset() {
 	*x = VmMediumResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29521,7 +31489,7 @@ func (x *VmMediumResponse) String() string {
 func (*VmMediumResponse) ProtoMessage() {}
 
 func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29534,7 +31502,7 @@ func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumResponse.ProtoReflect.Descriptor instead.
 func (*VmMediumResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{447}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{474}
 }
 
 func (x *VmMediumResponse) GetRunning() bool {
@@ -29571,7 +31539,7 @@ type VmChangeRequest struct {
 
 func (x *VmChangeRequest) Reset() {
 	*x = VmChangeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29583,7 +31551,7 @@ func (x *VmChangeRequest) String() string {
 func (*VmChangeRequest) ProtoMessage() {}
 
 func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29596,7 +31564,7 @@ func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeRequest.ProtoReflect.Descriptor instead.
 func (*VmChangeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{448}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{475}
 }
 
 func (x *VmChangeRequest) GetName() string {
@@ -29758,7 +31726,7 @@ type VmSet struct {
 
 func (x *VmSet) Reset() {
 	*x = VmSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29770,7 +31738,7 @@ func (x *VmSet) String() string {
 func (*VmSet) ProtoMessage() {}
 
 func (x *VmSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29783,7 +31751,7 @@ func (x *VmSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSet.ProtoReflect.Descriptor instead.
 func (*VmSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{449}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{476}
 }
 
 func (x *VmSet) GetMemoryMib() int64 {
@@ -29888,7 +31856,7 @@ type VmSetHardware struct {
 
 func (x *VmSetHardware) Reset() {
 	*x = VmSetHardware{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29900,7 +31868,7 @@ func (x *VmSetHardware) String() string {
 func (*VmSetHardware) ProtoMessage() {}
 
 func (x *VmSetHardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29913,7 +31881,7 @@ func (x *VmSetHardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSetHardware.ProtoReflect.Descriptor instead.
 func (*VmSetHardware) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{450}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{477}
 }
 
 func (x *VmSetHardware) GetFirmware() string {
@@ -29992,7 +31960,7 @@ type SecureBootCertificates struct {
 
 func (x *SecureBootCertificates) Reset() {
 	*x = SecureBootCertificates{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30004,7 +31972,7 @@ func (x *SecureBootCertificates) String() string {
 func (*SecureBootCertificates) ProtoMessage() {}
 
 func (x *SecureBootCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30017,7 +31985,7 @@ func (x *SecureBootCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecureBootCertificates.ProtoReflect.Descriptor instead.
 func (*SecureBootCertificates) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{451}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{478}
 }
 
 func (x *SecureBootCertificates) GetDb() []string {
@@ -30057,7 +32025,7 @@ type VmTags struct {
 
 func (x *VmTags) Reset() {
 	*x = VmTags{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30069,7 +32037,7 @@ func (x *VmTags) String() string {
 func (*VmTags) ProtoMessage() {}
 
 func (x *VmTags) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30082,7 +32050,7 @@ func (x *VmTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTags.ProtoReflect.Descriptor instead.
 func (*VmTags) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{452}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{479}
 }
 
 func (x *VmTags) GetAll() []string {
@@ -30108,7 +32076,7 @@ type VmDiskAdd struct {
 
 func (x *VmDiskAdd) Reset() {
 	*x = VmDiskAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30120,7 +32088,7 @@ func (x *VmDiskAdd) String() string {
 func (*VmDiskAdd) ProtoMessage() {}
 
 func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30133,7 +32101,7 @@ func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskAdd.ProtoReflect.Descriptor instead.
 func (*VmDiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{453}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{480}
 }
 
 func (x *VmDiskAdd) GetPath() string {
@@ -30205,7 +32173,7 @@ type VmDiskSet struct {
 
 func (x *VmDiskSet) Reset() {
 	*x = VmDiskSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30217,7 +32185,7 @@ func (x *VmDiskSet) String() string {
 func (*VmDiskSet) ProtoMessage() {}
 
 func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30230,7 +32198,7 @@ func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskSet.ProtoReflect.Descriptor instead.
 func (*VmDiskSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{454}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{481}
 }
 
 func (x *VmDiskSet) GetDisk() string {
@@ -30278,7 +32246,7 @@ type VmDiskGrow struct {
 
 func (x *VmDiskGrow) Reset() {
 	*x = VmDiskGrow{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30290,7 +32258,7 @@ func (x *VmDiskGrow) String() string {
 func (*VmDiskGrow) ProtoMessage() {}
 
 func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30303,7 +32271,7 @@ func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskGrow.ProtoReflect.Descriptor instead.
 func (*VmDiskGrow) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{455}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{482}
 }
 
 func (x *VmDiskGrow) GetDisk() string {
@@ -30330,7 +32298,7 @@ type VmDiskRemove struct {
 
 func (x *VmDiskRemove) Reset() {
 	*x = VmDiskRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30342,7 +32310,7 @@ func (x *VmDiskRemove) String() string {
 func (*VmDiskRemove) ProtoMessage() {}
 
 func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30355,7 +32323,7 @@ func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskRemove.ProtoReflect.Descriptor instead.
 func (*VmDiskRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{456}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{483}
 }
 
 func (x *VmDiskRemove) GetDisk() string {
@@ -30384,7 +32352,7 @@ type VmCardAdd struct {
 
 func (x *VmCardAdd) Reset() {
 	*x = VmCardAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30396,7 +32364,7 @@ func (x *VmCardAdd) String() string {
 func (*VmCardAdd) ProtoMessage() {}
 
 func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30409,7 +32377,7 @@ func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardAdd.ProtoReflect.Descriptor instead.
 func (*VmCardAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{457}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{484}
 }
 
 func (x *VmCardAdd) GetNetwork() string {
@@ -30453,7 +32421,7 @@ type VmCardSet struct {
 
 func (x *VmCardSet) Reset() {
 	*x = VmCardSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30465,7 +32433,7 @@ func (x *VmCardSet) String() string {
 func (*VmCardSet) ProtoMessage() {}
 
 func (x *VmCardSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30478,7 +32446,7 @@ func (x *VmCardSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardSet.ProtoReflect.Descriptor instead.
 func (*VmCardSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{458}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{485}
 }
 
 func (x *VmCardSet) GetCard() string {
@@ -30525,7 +32493,7 @@ type VmCardRemove struct {
 
 func (x *VmCardRemove) Reset() {
 	*x = VmCardRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30537,7 +32505,7 @@ func (x *VmCardRemove) String() string {
 func (*VmCardRemove) ProtoMessage() {}
 
 func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30550,7 +32518,7 @@ func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardRemove.ProtoReflect.Descriptor instead.
 func (*VmCardRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{459}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{486}
 }
 
 func (x *VmCardRemove) GetCard() string {
@@ -30576,7 +32544,7 @@ type VmChangeResponse struct {
 
 func (x *VmChangeResponse) Reset() {
 	*x = VmChangeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30588,7 +32556,7 @@ func (x *VmChangeResponse) String() string {
 func (*VmChangeResponse) ProtoMessage() {}
 
 func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30601,7 +32569,7 @@ func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeResponse.ProtoReflect.Descriptor instead.
 func (*VmChangeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{460}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{487}
 }
 
 func (x *VmChangeResponse) GetRunning() bool {
@@ -30672,7 +32640,7 @@ type VmDifference struct {
 
 func (x *VmDifference) Reset() {
 	*x = VmDifference{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30684,7 +32652,7 @@ func (x *VmDifference) String() string {
 func (*VmDifference) ProtoMessage() {}
 
 func (x *VmDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30697,7 +32665,7 @@ func (x *VmDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDifference.ProtoReflect.Descriptor instead.
 func (*VmDifference) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{461}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{488}
 }
 
 func (x *VmDifference) GetSetting() string {
@@ -30737,7 +32705,7 @@ type VmDiskInfo struct {
 
 func (x *VmDiskInfo) Reset() {
 	*x = VmDiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[489]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30749,7 +32717,7 @@ func (x *VmDiskInfo) String() string {
 func (*VmDiskInfo) ProtoMessage() {}
 
 func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[489]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30762,7 +32730,7 @@ func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskInfo.ProtoReflect.Descriptor instead.
 func (*VmDiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{462}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{489}
 }
 
 func (x *VmDiskInfo) GetPath() string {
@@ -30834,7 +32802,7 @@ type VmCardInfo struct {
 
 func (x *VmCardInfo) Reset() {
 	*x = VmCardInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[490]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30846,7 +32814,7 @@ func (x *VmCardInfo) String() string {
 func (*VmCardInfo) ProtoMessage() {}
 
 func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[490]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30859,7 +32827,7 @@ func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardInfo.ProtoReflect.Descriptor instead.
 func (*VmCardInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{463}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{490}
 }
 
 func (x *VmCardInfo) GetMac() string {
@@ -30913,7 +32881,7 @@ type MediumInfo struct {
 
 func (x *MediumInfo) Reset() {
 	*x = MediumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[491]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30925,7 +32893,7 @@ func (x *MediumInfo) String() string {
 func (*MediumInfo) ProtoMessage() {}
 
 func (x *MediumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[491]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30938,7 +32906,7 @@ func (x *MediumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumInfo.ProtoReflect.Descriptor instead.
 func (*MediumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{464}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{491}
 }
 
 func (x *MediumInfo) GetName() string {
@@ -31001,7 +32969,7 @@ type MediaAddRequest struct {
 
 func (x *MediaAddRequest) Reset() {
 	*x = MediaAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[492]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31013,7 +32981,7 @@ func (x *MediaAddRequest) String() string {
 func (*MediaAddRequest) ProtoMessage() {}
 
 func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[492]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31026,7 +32994,7 @@ func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddRequest.ProtoReflect.Descriptor instead.
 func (*MediaAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{465}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{492}
 }
 
 func (x *MediaAddRequest) GetStart() *MediumStart {
@@ -31062,7 +33030,7 @@ type MediumStart struct {
 
 func (x *MediumStart) Reset() {
 	*x = MediumStart{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[493]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31074,7 +33042,7 @@ func (x *MediumStart) String() string {
 func (*MediumStart) ProtoMessage() {}
 
 func (x *MediumStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[493]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31087,7 +33055,7 @@ func (x *MediumStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumStart.ProtoReflect.Descriptor instead.
 func (*MediumStart) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{466}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{493}
 }
 
 func (x *MediumStart) GetName() string {
@@ -31128,7 +33096,7 @@ type MediumEnd struct {
 
 func (x *MediumEnd) Reset() {
 	*x = MediumEnd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[494]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31140,7 +33108,7 @@ func (x *MediumEnd) String() string {
 func (*MediumEnd) ProtoMessage() {}
 
 func (x *MediumEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[494]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31153,7 +33121,7 @@ func (x *MediumEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumEnd.ProtoReflect.Descriptor instead.
 func (*MediumEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{467}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{494}
 }
 
 func (x *MediumEnd) GetSize() int64 {
@@ -31179,7 +33147,7 @@ type MediaAddResponse struct {
 
 func (x *MediaAddResponse) Reset() {
 	*x = MediaAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[495]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31191,7 +33159,7 @@ func (x *MediaAddResponse) String() string {
 func (*MediaAddResponse) ProtoMessage() {}
 
 func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[495]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31204,7 +33172,7 @@ func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddResponse.ProtoReflect.Descriptor instead.
 func (*MediaAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{468}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{495}
 }
 
 func (x *MediaAddResponse) GetMedium() *MediumInfo {
@@ -31233,7 +33201,7 @@ type UploadInfo struct {
 
 func (x *UploadInfo) Reset() {
 	*x = UploadInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[496]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31245,7 +33213,7 @@ func (x *UploadInfo) String() string {
 func (*UploadInfo) ProtoMessage() {}
 
 func (x *UploadInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[496]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31258,7 +33226,7 @@ func (x *UploadInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadInfo.ProtoReflect.Descriptor instead.
 func (*UploadInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{469}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{496}
 }
 
 func (x *UploadInfo) GetId() string {
@@ -31338,7 +33306,7 @@ type UploadWriteRequest struct {
 
 func (x *UploadWriteRequest) Reset() {
 	*x = UploadWriteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[497]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31350,7 +33318,7 @@ func (x *UploadWriteRequest) String() string {
 func (*UploadWriteRequest) ProtoMessage() {}
 
 func (x *UploadWriteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[497]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31363,7 +33331,7 @@ func (x *UploadWriteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadWriteRequest.ProtoReflect.Descriptor instead.
 func (*UploadWriteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{470}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{497}
 }
 
 func (x *UploadWriteRequest) GetId() string {
@@ -31420,7 +33388,7 @@ type UploadFinishRequest struct {
 
 func (x *UploadFinishRequest) Reset() {
 	*x = UploadFinishRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[498]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31432,7 +33400,7 @@ func (x *UploadFinishRequest) String() string {
 func (*UploadFinishRequest) ProtoMessage() {}
 
 func (x *UploadFinishRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[498]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31445,7 +33413,7 @@ func (x *UploadFinishRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadFinishRequest.ProtoReflect.Descriptor instead.
 func (*UploadFinishRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{471}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{498}
 }
 
 func (x *UploadFinishRequest) GetId() string {
@@ -31484,7 +33452,7 @@ type UploadListRequest struct {
 
 func (x *UploadListRequest) Reset() {
 	*x = UploadListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[499]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31496,7 +33464,7 @@ func (x *UploadListRequest) String() string {
 func (*UploadListRequest) ProtoMessage() {}
 
 func (x *UploadListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[499]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31509,7 +33477,7 @@ func (x *UploadListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadListRequest.ProtoReflect.Descriptor instead.
 func (*UploadListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{472}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{499}
 }
 
 type UploadListResponse struct {
@@ -31521,7 +33489,7 @@ type UploadListResponse struct {
 
 func (x *UploadListResponse) Reset() {
 	*x = UploadListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[500]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31533,7 +33501,7 @@ func (x *UploadListResponse) String() string {
 func (*UploadListResponse) ProtoMessage() {}
 
 func (x *UploadListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[500]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31546,7 +33514,7 @@ func (x *UploadListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadListResponse.ProtoReflect.Descriptor instead.
 func (*UploadListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{473}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{500}
 }
 
 func (x *UploadListResponse) GetUploads() []*UploadInfo {
@@ -31566,7 +33534,7 @@ type UploadCancelRequest struct {
 
 func (x *UploadCancelRequest) Reset() {
 	*x = UploadCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[501]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31578,7 +33546,7 @@ func (x *UploadCancelRequest) String() string {
 func (*UploadCancelRequest) ProtoMessage() {}
 
 func (x *UploadCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[501]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31591,7 +33559,7 @@ func (x *UploadCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadCancelRequest.ProtoReflect.Descriptor instead.
 func (*UploadCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{474}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{501}
 }
 
 func (x *UploadCancelRequest) GetId() string {
@@ -31616,7 +33584,7 @@ type UploadCancelResponse struct {
 
 func (x *UploadCancelResponse) Reset() {
 	*x = UploadCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[502]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31628,7 +33596,7 @@ func (x *UploadCancelResponse) String() string {
 func (*UploadCancelResponse) ProtoMessage() {}
 
 func (x *UploadCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[502]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31641,7 +33609,7 @@ func (x *UploadCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadCancelResponse.ProtoReflect.Descriptor instead.
 func (*UploadCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{475}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{502}
 }
 
 type MediaListRequest struct {
@@ -31652,7 +33620,7 @@ type MediaListRequest struct {
 
 func (x *MediaListRequest) Reset() {
 	*x = MediaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[503]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31664,7 +33632,7 @@ func (x *MediaListRequest) String() string {
 func (*MediaListRequest) ProtoMessage() {}
 
 func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[503]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31677,7 +33645,7 @@ func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListRequest.ProtoReflect.Descriptor instead.
 func (*MediaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{476}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{503}
 }
 
 type MediaListResponse struct {
@@ -31690,7 +33658,7 @@ type MediaListResponse struct {
 
 func (x *MediaListResponse) Reset() {
 	*x = MediaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[504]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31702,7 +33670,7 @@ func (x *MediaListResponse) String() string {
 func (*MediaListResponse) ProtoMessage() {}
 
 func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[504]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31715,7 +33683,7 @@ func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListResponse.ProtoReflect.Descriptor instead.
 func (*MediaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{477}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{504}
 }
 
 func (x *MediaListResponse) GetMedia() []*MediumInfo {
@@ -31742,7 +33710,7 @@ type MediaRemoveRequest struct {
 
 func (x *MediaRemoveRequest) Reset() {
 	*x = MediaRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[505]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31754,7 +33722,7 @@ func (x *MediaRemoveRequest) String() string {
 func (*MediaRemoveRequest) ProtoMessage() {}
 
 func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[505]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31767,7 +33735,7 @@ func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MediaRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{478}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{505}
 }
 
 func (x *MediaRemoveRequest) GetName() string {
@@ -31793,7 +33761,7 @@ type MediaRemoveResponse struct {
 
 func (x *MediaRemoveResponse) Reset() {
 	*x = MediaRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[506]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31805,7 +33773,7 @@ func (x *MediaRemoveResponse) String() string {
 func (*MediaRemoveResponse) ProtoMessage() {}
 
 func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[506]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31818,7 +33786,7 @@ func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveResponse.ProtoReflect.Descriptor instead.
 func (*MediaRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{479}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{506}
 }
 
 func (x *MediaRemoveResponse) GetMedium() *MediumInfo {
@@ -31837,7 +33805,7 @@ type VmScreenshotRequest struct {
 
 func (x *VmScreenshotRequest) Reset() {
 	*x = VmScreenshotRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[507]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31849,7 +33817,7 @@ func (x *VmScreenshotRequest) String() string {
 func (*VmScreenshotRequest) ProtoMessage() {}
 
 func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[507]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31862,7 +33830,7 @@ func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotRequest.ProtoReflect.Descriptor instead.
 func (*VmScreenshotRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{480}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{507}
 }
 
 func (x *VmScreenshotRequest) GetName() string {
@@ -31881,7 +33849,7 @@ type VmScreenshotResponse struct {
 
 func (x *VmScreenshotResponse) Reset() {
 	*x = VmScreenshotResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[508]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31893,7 +33861,7 @@ func (x *VmScreenshotResponse) String() string {
 func (*VmScreenshotResponse) ProtoMessage() {}
 
 func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[508]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31906,7 +33874,7 @@ func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotResponse.ProtoReflect.Descriptor instead.
 func (*VmScreenshotResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{481}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{508}
 }
 
 func (x *VmScreenshotResponse) GetPng() []byte {
@@ -31926,7 +33894,7 @@ type VmSendKeysRequest struct {
 
 func (x *VmSendKeysRequest) Reset() {
 	*x = VmSendKeysRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[509]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31938,7 +33906,7 @@ func (x *VmSendKeysRequest) String() string {
 func (*VmSendKeysRequest) ProtoMessage() {}
 
 func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[509]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31951,7 +33919,7 @@ func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysRequest.ProtoReflect.Descriptor instead.
 func (*VmSendKeysRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{482}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{509}
 }
 
 func (x *VmSendKeysRequest) GetName() string {
@@ -31976,7 +33944,7 @@ type VmSendKeysResponse struct {
 
 func (x *VmSendKeysResponse) Reset() {
 	*x = VmSendKeysResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[510]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31988,7 +33956,7 @@ func (x *VmSendKeysResponse) String() string {
 func (*VmSendKeysResponse) ProtoMessage() {}
 
 func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[510]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32001,7 +33969,7 @@ func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysResponse.ProtoReflect.Descriptor instead.
 func (*VmSendKeysResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{483}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{510}
 }
 
 type VmShowRequest struct {
@@ -32015,7 +33983,7 @@ type VmShowRequest struct {
 
 func (x *VmShowRequest) Reset() {
 	*x = VmShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[511]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32027,7 +33995,7 @@ func (x *VmShowRequest) String() string {
 func (*VmShowRequest) ProtoMessage() {}
 
 func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[511]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32040,7 +34008,7 @@ func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowRequest.ProtoReflect.Descriptor instead.
 func (*VmShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{484}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{511}
 }
 
 func (x *VmShowRequest) GetName() string {
@@ -32084,7 +34052,7 @@ type VmShowResponse struct {
 
 func (x *VmShowResponse) Reset() {
 	*x = VmShowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[512]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32096,7 +34064,7 @@ func (x *VmShowResponse) String() string {
 func (*VmShowResponse) ProtoMessage() {}
 
 func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[512]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32109,7 +34077,7 @@ func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowResponse.ProtoReflect.Descriptor instead.
 func (*VmShowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{485}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{512}
 }
 
 func (x *VmShowResponse) GetGroup() *GroupInfo {
@@ -32207,7 +34175,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[513]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32219,7 +34187,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[513]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32232,7 +34200,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{486}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{513}
 }
 
 func (x *Chunk) GetName() string {
@@ -32266,7 +34234,7 @@ type QuickMigrateRequest struct {
 
 func (x *QuickMigrateRequest) Reset() {
 	*x = QuickMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[514]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32278,7 +34246,7 @@ func (x *QuickMigrateRequest) String() string {
 func (*QuickMigrateRequest) ProtoMessage() {}
 
 func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[514]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32291,7 +34259,7 @@ func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuickMigrateRequest.ProtoReflect.Descriptor instead.
 func (*QuickMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{487}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{514}
 }
 
 func (x *QuickMigrateRequest) GetVm() string {
@@ -32320,7 +34288,7 @@ type LiveMigrateRequest struct {
 
 func (x *LiveMigrateRequest) Reset() {
 	*x = LiveMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[515]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32332,7 +34300,7 @@ func (x *LiveMigrateRequest) String() string {
 func (*LiveMigrateRequest) ProtoMessage() {}
 
 func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[515]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32345,7 +34313,7 @@ func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveMigrateRequest.ProtoReflect.Descriptor instead.
 func (*LiveMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{488}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{515}
 }
 
 func (x *LiveMigrateRequest) GetVm() string {
@@ -32391,7 +34359,7 @@ type MigrationOptions struct {
 
 func (x *MigrationOptions) Reset() {
 	*x = MigrationOptions{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[489]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[516]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32403,7 +34371,7 @@ func (x *MigrationOptions) String() string {
 func (*MigrationOptions) ProtoMessage() {}
 
 func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[489]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[516]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32416,7 +34384,7 @@ func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOptions.ProtoReflect.Descriptor instead.
 func (*MigrationOptions) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{489}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{516}
 }
 
 func (x *MigrationOptions) GetStreams() uint32 {
@@ -32472,7 +34440,7 @@ type MigrationFactsRequest struct {
 
 func (x *MigrationFactsRequest) Reset() {
 	*x = MigrationFactsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[490]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[517]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32484,7 +34452,7 @@ func (x *MigrationFactsRequest) String() string {
 func (*MigrationFactsRequest) ProtoMessage() {}
 
 func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[490]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[517]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32497,7 +34465,7 @@ func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsRequest.ProtoReflect.Descriptor instead.
 func (*MigrationFactsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{490}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{517}
 }
 
 func (x *MigrationFactsRequest) GetNetworks() []string {
@@ -32543,7 +34511,7 @@ type MigrationFactsResponse struct {
 
 func (x *MigrationFactsResponse) Reset() {
 	*x = MigrationFactsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[491]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[518]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32555,7 +34523,7 @@ func (x *MigrationFactsResponse) String() string {
 func (*MigrationFactsResponse) ProtoMessage() {}
 
 func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[491]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[518]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32568,7 +34536,7 @@ func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsResponse.ProtoReflect.Descriptor instead.
 func (*MigrationFactsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{491}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{518}
 }
 
 func (x *MigrationFactsResponse) GetName() string {
@@ -32681,7 +34649,7 @@ type CpuVerdict struct {
 
 func (x *CpuVerdict) Reset() {
 	*x = CpuVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[492]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[519]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32693,7 +34661,7 @@ func (x *CpuVerdict) String() string {
 func (*CpuVerdict) ProtoMessage() {}
 
 func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[492]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[519]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32706,7 +34674,7 @@ func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuVerdict.ProtoReflect.Descriptor instead.
 func (*CpuVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{492}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{519}
 }
 
 func (x *CpuVerdict) GetKnown() bool {
@@ -32741,7 +34709,7 @@ type MigrationCheckRequest struct {
 
 func (x *MigrationCheckRequest) Reset() {
 	*x = MigrationCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[493]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[520]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32753,7 +34721,7 @@ func (x *MigrationCheckRequest) String() string {
 func (*MigrationCheckRequest) ProtoMessage() {}
 
 func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[493]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[520]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32766,7 +34734,7 @@ func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{493}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{520}
 }
 
 func (x *MigrationCheckRequest) GetVm() string {
@@ -32809,7 +34777,7 @@ type MigrationCheckResponse struct {
 
 func (x *MigrationCheckResponse) Reset() {
 	*x = MigrationCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[494]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[521]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32821,7 +34789,7 @@ func (x *MigrationCheckResponse) String() string {
 func (*MigrationCheckResponse) ProtoMessage() {}
 
 func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[494]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[521]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32834,7 +34802,7 @@ func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{494}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{521}
 }
 
 func (x *MigrationCheckResponse) GetVm() string {
@@ -32926,7 +34894,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[495]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[522]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32938,7 +34906,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[495]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[522]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32951,7 +34919,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{495}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{522}
 }
 
 func (x *MigrationFinding) GetSeverity() string {
@@ -32990,7 +34958,7 @@ type MigrationListRequest struct {
 
 func (x *MigrationListRequest) Reset() {
 	*x = MigrationListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[496]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[523]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33002,7 +34970,7 @@ func (x *MigrationListRequest) String() string {
 func (*MigrationListRequest) ProtoMessage() {}
 
 func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[496]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[523]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33015,7 +34983,7 @@ func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListRequest.ProtoReflect.Descriptor instead.
 func (*MigrationListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{496}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{523}
 }
 
 type MigrationListResponse struct {
@@ -33027,7 +34995,7 @@ type MigrationListResponse struct {
 
 func (x *MigrationListResponse) Reset() {
 	*x = MigrationListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[497]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[524]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33039,7 +35007,7 @@ func (x *MigrationListResponse) String() string {
 func (*MigrationListResponse) ProtoMessage() {}
 
 func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[497]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[524]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33052,7 +35020,7 @@ func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListResponse.ProtoReflect.Descriptor instead.
 func (*MigrationListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{497}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{524}
 }
 
 func (x *MigrationListResponse) GetMoves() []*MigrationUpdate {
@@ -33071,7 +35039,7 @@ type MigrationCancelRequest struct {
 
 func (x *MigrationCancelRequest) Reset() {
 	*x = MigrationCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[498]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[525]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33083,7 +35051,7 @@ func (x *MigrationCancelRequest) String() string {
 func (*MigrationCancelRequest) ProtoMessage() {}
 
 func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[498]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[525]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33096,7 +35064,7 @@ func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{498}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{525}
 }
 
 func (x *MigrationCancelRequest) GetVm() string {
@@ -33114,7 +35082,7 @@ type MigrationCancelResponse struct {
 
 func (x *MigrationCancelResponse) Reset() {
 	*x = MigrationCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[499]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[526]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33126,7 +35094,7 @@ func (x *MigrationCancelResponse) String() string {
 func (*MigrationCancelResponse) ProtoMessage() {}
 
 func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[499]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[526]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33139,7 +35107,7 @@ func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{499}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{526}
 }
 
 type MigrationSettings struct {
@@ -33154,7 +35122,7 @@ type MigrationSettings struct {
 
 func (x *MigrationSettings) Reset() {
 	*x = MigrationSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[500]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[527]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33166,7 +35134,7 @@ func (x *MigrationSettings) String() string {
 func (*MigrationSettings) ProtoMessage() {}
 
 func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[500]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[527]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33179,7 +35147,7 @@ func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSettings.ProtoReflect.Descriptor instead.
 func (*MigrationSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{500}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{527}
 }
 
 func (x *MigrationSettings) GetOut() uint32 {
@@ -33222,7 +35190,7 @@ type MigrationSetRequest struct {
 
 func (x *MigrationSetRequest) Reset() {
 	*x = MigrationSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[501]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[528]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33234,7 +35202,7 @@ func (x *MigrationSetRequest) String() string {
 func (*MigrationSetRequest) ProtoMessage() {}
 
 func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[501]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[528]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33247,7 +35215,7 @@ func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetRequest.ProtoReflect.Descriptor instead.
 func (*MigrationSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{501}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{528}
 }
 
 func (x *MigrationSetRequest) GetOut() uint32 {
@@ -33287,7 +35255,7 @@ type MigrationSetResponse struct {
 
 func (x *MigrationSetResponse) Reset() {
 	*x = MigrationSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[502]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[529]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33299,7 +35267,7 @@ func (x *MigrationSetResponse) String() string {
 func (*MigrationSetResponse) ProtoMessage() {}
 
 func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[502]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[529]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33312,7 +35280,7 @@ func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetResponse.ProtoReflect.Descriptor instead.
 func (*MigrationSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{502}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{529}
 }
 
 func (x *MigrationSetResponse) GetSettings() *MigrationSettings {
@@ -33358,7 +35326,7 @@ type MigrationUpdate struct {
 
 func (x *MigrationUpdate) Reset() {
 	*x = MigrationUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[503]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[530]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33370,7 +35338,7 @@ func (x *MigrationUpdate) String() string {
 func (*MigrationUpdate) ProtoMessage() {}
 
 func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[503]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[530]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33383,7 +35351,7 @@ func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationUpdate.ProtoReflect.Descriptor instead.
 func (*MigrationUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{503}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{530}
 }
 
 func (x *MigrationUpdate) GetId() uint64 {
@@ -33592,7 +35560,7 @@ type EventAddRequest struct {
 
 func (x *EventAddRequest) Reset() {
 	*x = EventAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[504]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[531]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33604,7 +35572,7 @@ func (x *EventAddRequest) String() string {
 func (*EventAddRequest) ProtoMessage() {}
 
 func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[504]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[531]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33617,7 +35585,7 @@ func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddRequest.ProtoReflect.Descriptor instead.
 func (*EventAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{504}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{531}
 }
 
 func (x *EventAddRequest) GetText() string {
@@ -33642,7 +35610,7 @@ type EventAddResponse struct {
 
 func (x *EventAddResponse) Reset() {
 	*x = EventAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[505]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[532]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33654,7 +35622,7 @@ func (x *EventAddResponse) String() string {
 func (*EventAddResponse) ProtoMessage() {}
 
 func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[505]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[532]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33667,7 +35635,7 @@ func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddResponse.ProtoReflect.Descriptor instead.
 func (*EventAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{505}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{532}
 }
 
 type LogCollectRequest struct {
@@ -33681,7 +35649,7 @@ type LogCollectRequest struct {
 
 func (x *LogCollectRequest) Reset() {
 	*x = LogCollectRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[506]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[533]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33693,7 +35661,7 @@ func (x *LogCollectRequest) String() string {
 func (*LogCollectRequest) ProtoMessage() {}
 
 func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[506]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[533]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33706,7 +35674,7 @@ func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCollectRequest.ProtoReflect.Descriptor instead.
 func (*LogCollectRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{506}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{533}
 }
 
 func (x *LogCollectRequest) GetNode() string {
@@ -33741,7 +35709,7 @@ type LogPiece struct {
 
 func (x *LogPiece) Reset() {
 	*x = LogPiece{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[507]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[534]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33753,7 +35721,7 @@ func (x *LogPiece) String() string {
 func (*LogPiece) ProtoMessage() {}
 
 func (x *LogPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[507]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[534]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33766,7 +35734,7 @@ func (x *LogPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPiece.ProtoReflect.Descriptor instead.
 func (*LogPiece) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{507}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{534}
 }
 
 func (x *LogPiece) GetFile() string {
@@ -33793,6 +35761,7 @@ func (x *LogPiece) GetFault() string {
 // EventsRequest selects the events that match all fields that are set.
 type EventsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Recent        bool                   `protobuf:"varint,300,opt,name=recent,proto3" json:"recent,omitempty"` // only the newest 1000 events, without the older ones of the record
 	Follow        bool                   `protobuf:"varint,1,opt,name=follow,proto3" json:"follow,omitempty"`
 	After         uint64                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"` // the id of an event
 	SinceMs       int64                  `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
@@ -33806,7 +35775,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[508]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[535]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33818,7 +35787,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[508]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[535]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33831,7 +35800,14 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{508}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{535}
+}
+
+func (x *EventsRequest) GetRecent() bool {
+	if x != nil {
+		return x.Recent
+	}
+	return false
 }
 
 func (x *EventsRequest) GetFollow() bool {
@@ -33899,7 +35875,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[509]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[536]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33911,7 +35887,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[509]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[536]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33924,7 +35900,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{509}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{536}
 }
 
 func (x *Event) GetId() uint64 {
@@ -33996,7 +35972,7 @@ type CheckpointRevertCheckResponse struct {
 
 func (x *CheckpointRevertCheckResponse) Reset() {
 	*x = CheckpointRevertCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[510]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[537]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34008,7 +35984,7 @@ func (x *CheckpointRevertCheckResponse) String() string {
 func (*CheckpointRevertCheckResponse) ProtoMessage() {}
 
 func (x *CheckpointRevertCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[510]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[537]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34021,7 +35997,7 @@ func (x *CheckpointRevertCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertCheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{510}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{537}
 }
 
 func (x *CheckpointRevertCheckResponse) GetCheckpoint() string {
@@ -34078,7 +36054,7 @@ type TrashEntry struct {
 
 func (x *TrashEntry) Reset() {
 	*x = TrashEntry{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[511]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[538]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34090,7 +36066,7 @@ func (x *TrashEntry) String() string {
 func (*TrashEntry) ProtoMessage() {}
 
 func (x *TrashEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[511]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[538]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34103,7 +36079,7 @@ func (x *TrashEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEntry.ProtoReflect.Descriptor instead.
 func (*TrashEntry) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{511}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{538}
 }
 
 func (x *TrashEntry) GetId() string {
@@ -34185,7 +36161,7 @@ type TrashListRequest struct {
 
 func (x *TrashListRequest) Reset() {
 	*x = TrashListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[512]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[539]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34197,7 +36173,7 @@ func (x *TrashListRequest) String() string {
 func (*TrashListRequest) ProtoMessage() {}
 
 func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[512]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[539]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34210,7 +36186,7 @@ func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListRequest.ProtoReflect.Descriptor instead.
 func (*TrashListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{512}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{539}
 }
 
 func (x *TrashListRequest) GetVolume() string {
@@ -34231,7 +36207,7 @@ type TrashListResponse struct {
 
 func (x *TrashListResponse) Reset() {
 	*x = TrashListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[513]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[540]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34243,7 +36219,7 @@ func (x *TrashListResponse) String() string {
 func (*TrashListResponse) ProtoMessage() {}
 
 func (x *TrashListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[513]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[540]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34256,7 +36232,7 @@ func (x *TrashListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListResponse.ProtoReflect.Descriptor instead.
 func (*TrashListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{513}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{540}
 }
 
 func (x *TrashListResponse) GetEntries() []*TrashEntry {
@@ -34295,7 +36271,7 @@ type TrashRestoreRequest struct {
 
 func (x *TrashRestoreRequest) Reset() {
 	*x = TrashRestoreRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[514]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[541]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34307,7 +36283,7 @@ func (x *TrashRestoreRequest) String() string {
 func (*TrashRestoreRequest) ProtoMessage() {}
 
 func (x *TrashRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[514]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[541]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34320,7 +36296,7 @@ func (x *TrashRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashRestoreRequest.ProtoReflect.Descriptor instead.
 func (*TrashRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{514}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{541}
 }
 
 func (x *TrashRestoreRequest) GetEntry() string {
@@ -34389,7 +36365,7 @@ type TrashRestoreResponse struct {
 
 func (x *TrashRestoreResponse) Reset() {
 	*x = TrashRestoreResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[515]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[542]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34401,7 +36377,7 @@ func (x *TrashRestoreResponse) String() string {
 func (*TrashRestoreResponse) ProtoMessage() {}
 
 func (x *TrashRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[515]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[542]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34414,7 +36390,7 @@ func (x *TrashRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashRestoreResponse.ProtoReflect.Descriptor instead.
 func (*TrashRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{515}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{542}
 }
 
 func (x *TrashRestoreResponse) GetEntry() *TrashEntry {
@@ -34490,7 +36466,7 @@ type TrashEmptyRequest struct {
 
 func (x *TrashEmptyRequest) Reset() {
 	*x = TrashEmptyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[516]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[543]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34502,7 +36478,7 @@ func (x *TrashEmptyRequest) String() string {
 func (*TrashEmptyRequest) ProtoMessage() {}
 
 func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[516]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[543]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34515,7 +36491,7 @@ func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyRequest.ProtoReflect.Descriptor instead.
 func (*TrashEmptyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{516}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{543}
 }
 
 func (x *TrashEmptyRequest) GetEntries() []string {
@@ -34541,7 +36517,7 @@ type TrashEmptyResponse struct {
 
 func (x *TrashEmptyResponse) Reset() {
 	*x = TrashEmptyResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[517]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[544]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34553,7 +36529,7 @@ func (x *TrashEmptyResponse) String() string {
 func (*TrashEmptyResponse) ProtoMessage() {}
 
 func (x *TrashEmptyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[517]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[544]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34566,7 +36542,7 @@ func (x *TrashEmptyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyResponse.ProtoReflect.Descriptor instead.
 func (*TrashEmptyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{517}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{544}
 }
 
 func (x *TrashEmptyResponse) GetDeleted() []*TrashEntry {
@@ -34585,7 +36561,7 @@ type TrashSetRequest struct {
 
 func (x *TrashSetRequest) Reset() {
 	*x = TrashSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[518]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[545]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34597,7 +36573,7 @@ func (x *TrashSetRequest) String() string {
 func (*TrashSetRequest) ProtoMessage() {}
 
 func (x *TrashSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[518]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[545]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34610,7 +36586,7 @@ func (x *TrashSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSetRequest.ProtoReflect.Descriptor instead.
 func (*TrashSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{518}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{545}
 }
 
 func (x *TrashSetRequest) GetKeepMs() int64 {
@@ -34629,7 +36605,7 @@ type TrashSetResponse struct {
 
 func (x *TrashSetResponse) Reset() {
 	*x = TrashSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[519]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[546]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34641,7 +36617,7 @@ func (x *TrashSetResponse) String() string {
 func (*TrashSetResponse) ProtoMessage() {}
 
 func (x *TrashSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[519]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[546]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34654,7 +36630,7 @@ func (x *TrashSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSetResponse.ProtoReflect.Descriptor instead.
 func (*TrashSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{519}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{546}
 }
 
 func (x *TrashSetResponse) GetKeepMs() int64 {
@@ -34689,6 +36665,22 @@ var file_cluster_api_apipb_api_proto_extTypes = []protoimpl.ExtensionInfo{
 		Tag:           "bytes,50012,opt,name=json_machine",
 		Filename:      "cluster/api/apipb/api.proto",
 	},
+	{
+		ExtendedType:  (*descriptorpb.MethodOptions)(nil),
+		ExtensionType: (*Effect)(nil),
+		Field:         50030,
+		Name:          "quorate.api.v1.effect",
+		Tag:           "varint,50030,opt,name=effect,enum=quorate.api.v1.Effect",
+		Filename:      "cluster/api/apipb/api.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*bool)(nil),
+		Field:         50031,
+		Name:          "quorate.api.v1.dry_run",
+		Tag:           "varint,50031,opt,name=dry_run",
+		Filename:      "cluster/api/apipb/api.proto",
+	},
 }
 
 // Extension fields to descriptorpb.MessageOptions.
@@ -34704,6 +36696,22 @@ var (
 	E_JsonDetail = &file_cluster_api_apipb_api_proto_extTypes[1]
 	// optional string json_machine = 50012;
 	E_JsonMachine = &file_cluster_api_apipb_api_proto_extTypes[2] // the keys of a group that is a VM, for the vm commands
+)
+
+// Extension fields to descriptorpb.MethodOptions.
+var (
+	// Why a call gets no entry of its own in the record. A call without the option gets one.
+	//
+	// optional quorate.api.v1.Effect effect = 50030;
+	E_Effect = &file_cluster_api_apipb_api_proto_extTypes[3]
+)
+
+// Extension fields to descriptorpb.FieldOptions.
+var (
+	// A request in which this field is true changes nothing, and is not recorded.
+	//
+	// optional bool dry_run = 50031;
+	E_DryRun = &file_cluster_api_apipb_api_proto_extTypes[4]
 )
 
 var File_cluster_api_apipb_api_proto protoreflect.FileDescriptor
@@ -34729,7 +36737,54 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\tB\x05\xa8\xb6\x18\x80 R\x04disk\"8\n" +
 	"\x12DiskRemoveResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\"1\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"\x86\x01\n" +
+	"\x11VmDiskMoveRequest\x12\x1d\n" +
+	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12\x19\n" +
+	"\x04disk\x18\x02 \x01(\tB\x05\xa8\xb6\x18\x80 R\x04disk\x12\x19\n" +
+	"\x02to\x18\x03 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x02to\x12\x1c\n" +
+	"\tbandwidth\x18\x04 \x01(\x04R\tbandwidth\"\x89\x01\n" +
+	"\x0fCsvDrainRequest\x12!\n" +
+	"\x06volume\x18\x01 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\x12\x19\n" +
+	"\x02to\x18\x02 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x02to\x12\x1c\n" +
+	"\tbandwidth\x18\x03 \x01(\x04R\tbandwidth\x12\x1a\n" +
+	"\x05check\x18\x04 \x01(\bB\x04\xf8\xb6\x18\x01R\x05check\"\x91\x01\n" +
+	"\x0fPeerMoveRequest\x12\x1e\n" +
+	"\x04name\x18\x01 \x01(\tB\n" +
+	"\x80\xb5\x18\xb8\b\xa8\xb6\x18\x80\bR\x04name\x12\x19\n" +
+	"\x02to\x18\x02 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x02to\x12\x1c\n" +
+	"\tbandwidth\x18\x03 \x01(\x04R\tbandwidth\x12%\n" +
+	"\x0ewithout_points\x18\x04 \x01(\bR\rwithoutPoints\"\xc4\x01\n" +
+	"\x11VolumeDrainUpdate\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\tR\x02to\x12\x12\n" +
+	"\x04task\x18\x03 \x01(\x04R\x04task\x125\n" +
+	"\x05items\x18\x04 \x03(\v2\x1f.quorate.api.v1.VolumeDrainItemR\x05items\x12\x16\n" +
+	"\x06copied\x18\x05 \x01(\x03R\x06copied\x12\x14\n" +
+	"\x05total\x18\x06 \x01(\x03R\x05total\x12\x12\n" +
+	"\x04done\x18\a \x01(\bR\x04done\"\xb3\x01\n" +
+	"\x0fVolumeDrainItem\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\tR\x05state\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x124\n" +
+	"\fcoded_reason\x18\xbd\x17 \x01(\v2\x10.quorate.MessageR\vcodedReason\"g\n" +
+	"\x10VmUseCopyRequest\x12\x1d\n" +
+	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12\x19\n" +
+	"\x04path\x18\x02 \x01(\tB\x05\xa8\xb6\x18\x80 R\x04path\x12\x19\n" +
+	"\x04copy\x18\x03 \x01(\tB\x05\xa8\xb6\x18\x80 R\x04copy\"\x13\n" +
+	"\x11VmUseCopyResponse\"\x81\x01\n" +
+	"\x17CheckpointRenameRequest\x12\x1d\n" +
+	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12%\n" +
+	"\n" +
+	"checkpoint\x18\x02 \x01(\tB\x05\xa8\xb6\x18\x80\bR\n" +
+	"checkpoint\x12 \n" +
+	"\bnew_name\x18\x03 \x01(\tB\x05\xa8\xb6\x18\x80\bR\anewName\"U\n" +
+	"\x18CheckpointRenameResponse\x12\x1e\n" +
+	"\n" +
+	"checkpoint\x18\x01 \x01(\tR\n" +
+	"checkpoint\x12\x19\n" +
+	"\bnew_name\x18\x02 \x01(\tR\anewName\"1\n" +
 	"\x10SanLogoutRequest\x12\x1d\n" +
 	"\x06portal\x18\x01 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x06portal\"f\n" +
 	"\x11SanLogoutResponse\x12\x16\n" +
@@ -34743,7 +36798,100 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x03why\x18\x03 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x03why\">\n" +
 	"\x1bProblemUnacknowledgeRequest\x12\x1f\n" +
 	"\aproblem\x18\x01 \x01(\tB\x05\xa8\xb6\x18\x80\bR\aproblem\"\x1e\n" +
-	"\x1cProblemUnacknowledgeResponse\"\xf4\x01\n" +
+	"\x1cProblemUnacknowledgeResponse\"\x9f\x04\n" +
+	"\vRecordEntry\x12\x16\n" +
+	"\x06origin\x18\x01 \x01(\x06R\x06origin\x12\x1a\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12 \n" +
+	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\x12\x14\n" +
+	"\x05event\x18\x04 \x01(\x04R\x05event\x12\x12\n" +
+	"\x04step\x18\x05 \x01(\x04R\x04step\x12\x13\n" +
+	"\x05at_ms\x18\x06 \x01(\x03R\x04atMs\x12\x12\n" +
+	"\x04type\x18\a \x01(\tR\x04type\x12\x16\n" +
+	"\x06action\x18\b \x01(\tR\x06action\x12\x12\n" +
+	"\x04user\x18\t \x01(\tR\x04user\x12\x10\n" +
+	"\x03via\x18\n" +
+	" \x01(\tR\x03via\x12\x18\n" +
+	"\aaddress\x18\v \x01(\tR\aaddress\x12\x12\n" +
+	"\x04node\x18\f \x01(\tR\x04node\x124\n" +
+	"\aobjects\x18\r \x03(\v2\x1a.quorate.api.v1.ObjectInfoR\aobjects\x12\x1c\n" +
+	"\targuments\x18\x0e \x01(\tR\targuments\x12\x18\n" +
+	"\aoutcome\x18\x0f \x01(\tR\aoutcome\x12\x12\n" +
+	"\x04text\x18\x10 \x01(\tR\x04text\x12/\n" +
+	"\n" +
+	"coded_text\x18\x11 \x01(\v2\x10.quorate.MessageR\tcodedText\x12\x18\n" +
+	"\asubject\x18\x12 \x01(\tR\asubject\x12\x12\n" +
+	"\x04uuid\x18\x13 \x01(\tR\x04uuid\x12\x1a\n" +
+	"\bposition\x18\x14 \x01(\tR\bposition\"\xf6\x01\n" +
+	"\x13RecordSearchRequest\x12\x1d\n" +
+	"\x06object\x18\x01 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x06object\x12\x19\n" +
+	"\x04user\x18\x02 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x04user\x12\x19\n" +
+	"\bsince_ms\x18\x03 \x01(\x03R\asinceMs\x12\x19\n" +
+	"\buntil_ms\x18\x04 \x01(\x03R\auntilMs\x12\x19\n" +
+	"\x04type\x18\x05 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x04type\x12!\n" +
+	"\fnewest_first\x18\x06 \x01(\bR\vnewestFirst\x12\x14\n" +
+	"\x05limit\x18\a \x01(\rR\x05limit\x12\x1b\n" +
+	"\x05after\x18\b \x01(\tB\x05\xa8\xb6\x18\x80\bR\x05after\"\x13\n" +
+	"\x11RecordShowRequest\"\xac\x01\n" +
+	"\n" +
+	"RecordInfo\x12\x1b\n" +
+	"\tkeep_days\x18\x01 \x01(\rR\bkeepDays\x12\x19\n" +
+	"\bmax_size\x18\x02 \x01(\x03R\amaxSize\x122\n" +
+	"\x06syslog\x18\x03 \x01(\v2\x1a.quorate.api.v1.SyslogInfoR\x06syslog\x122\n" +
+	"\x05nodes\x18\x04 \x03(\v2\x1c.quorate.api.v1.RecordOnNodeR\x05nodes\"\xbe\x01\n" +
+	"\fRecordOnNode\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
+	"\aentries\x18\x02 \x01(\x04R\aentries\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x1b\n" +
+	"\toldest_ms\x18\x04 \x01(\x03R\boldestMs\x12\x14\n" +
+	"\x05fault\x18\x05 \x01(\tR\x05fault\x12\x16\n" +
+	"\x06unsent\x18\x06 \x01(\x04R\x06unsent\x12!\n" +
+	"\fsyslog_fault\x18\a \x01(\tR\vsyslogFault\"o\n" +
+	"\x10RecordSetRequest\x12 \n" +
+	"\tkeep_days\x18\x01 \x01(\x03H\x00R\bkeepDays\x88\x01\x01\x12\x1e\n" +
+	"\bmax_size\x18\x02 \x01(\x03H\x01R\amaxSize\x88\x01\x01B\f\n" +
+	"\n" +
+	"_keep_daysB\v\n" +
+	"\t_max_size\"n\n" +
+	"\n" +
+	"SyslogInfo\x12\x16\n" +
+	"\x06server\x18\x01 \x01(\tR\x06server\x12\x0e\n" +
+	"\x02ca\x18\x02 \x01(\tR\x02ca\x12 \n" +
+	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\x12\x16\n" +
+	"\x06client\x18\x04 \x01(\tR\x06client\"\x86\x02\n" +
+	"\x10SyslogSetRequest\x12\x1d\n" +
+	"\x06server\x18\x01 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x06server\x12\x1b\n" +
+	"\x02ca\x18\x02 \x01(\tB\x06\xa8\xb6\x18\x80\x80\x10H\x00R\x02ca\x88\x01\x01\x12,\n" +
+	"\vfingerprint\x18\x03 \x01(\tB\x05\xa8\xb6\x18\x80\bH\x01R\vfingerprint\x88\x01\x01\x12-\n" +
+	"\vcertificate\x18\x04 \x01(\tB\x06\xa8\xb6\x18\x80\x80\x04H\x02R\vcertificate\x88\x01\x01\x12\x1c\n" +
+	"\x03key\x18\x05 \x01(\tB\n" +
+	"\xa0\xb6\x18\x01\xa8\xb6\x18\x80\x80\x04R\x03key\x12\x14\n" +
+	"\x05force\x18\x06 \x01(\bR\x05forceB\x05\n" +
+	"\x03_caB\x0e\n" +
+	"\f_fingerprintB\x0e\n" +
+	"\f_certificate\"\x13\n" +
+	"\x11SyslogTestRequest\"P\n" +
+	"\x12SyslogTestResponse\x12:\n" +
+	"\aresults\x18\x01 \x03(\v2 .quorate.api.v1.SyslogTestResultR\aresults\"<\n" +
+	"\x10SyslogTestResult\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\"\x15\n" +
+	"\x13SyslogRemoveRequest\"E\n" +
+	"\fRecordRanges\x12\x16\n" +
+	"\x06origin\x18\x01 \x01(\x06R\x06origin\x12\x1d\n" +
+	"\x06bounds\x18\x02 \x03(\x04B\x05\xb0\xb6\x18\x80\bR\x06bounds\"v\n" +
+	"\x11RecordCopyRequest\x12\x10\n" +
+	"\x03run\x18\x01 \x01(\x06R\x03run\x12\x16\n" +
+	"\x06cursor\x18\x02 \x01(\x04R\x06cursor\x127\n" +
+	"\x04have\x18\x03 \x03(\v2\x1c.quorate.api.v1.RecordRangesB\x05\xb0\xb6\x18\x80 R\x04have\"\x88\x02\n" +
+	"\x12RecordCopyResponse\x12\x10\n" +
+	"\x03run\x18\x01 \x01(\x06R\x03run\x12\x16\n" +
+	"\x06cursor\x18\x02 \x01(\x04R\x06cursor\x125\n" +
+	"\aentries\x18\x03 \x03(\v2\x1b.quorate.api.v1.RecordEntryR\aentries\x12\x12\n" +
+	"\x04ages\x18\x04 \x03(\x03R\x04ages\x12\x12\n" +
+	"\x04more\x18\x05 \x01(\bR\x04more\x120\n" +
+	"\x04sent\x18\x06 \x03(\v2\x1c.quorate.api.v1.RecordRangesR\x04sent\x12\x14\n" +
+	"\x05sends\x18\a \x01(\bR\x05sends\x12!\n" +
+	"\fsyslog_fault\x18\b \x01(\tR\vsyslogFault\"\xf4\x01\n" +
 	"\tQuotaInfo\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x1d\n" +
 	"\n" +
@@ -35068,7 +37216,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12\x19\n" +
 	"\x02to\x18\x02 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x02to\x12\x1c\n" +
 	"\tbandwidth\x18\x03 \x01(\x04R\tbandwidth\x12\x16\n" +
-	"\x06cancel\x18\x04 \x01(\bR\x06cancel\"\x87\x02\n" +
+	"\x06cancel\x18\x04 \x01(\bR\x06cancel\"\xdd\x02\n" +
 	"\rStorageUpdate\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
@@ -35078,7 +37226,9 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05total\x18\x06 \x01(\x03R\x05total\x12\x12\n" +
 	"\x04done\x18\a \x01(\bR\x04done\x12\x14\n" +
 	"\x05moved\x18\b \x01(\bR\x05moved\x12\x16\n" +
-	"\x06reason\x18\t \x01(\tR\x06reason:8ҵ\x184vm=name from to phase copied total done moved reason\"d\n" +
+	"\x06reason\x18\t \x01(\tR\x06reason\x12\x13\n" +
+	"\x04disk\x18\xc0\x02 \x01(\tR\x04disk\x12(\n" +
+	"\x0fdisks_elsewhere\x18\xc1\x02 \x03(\tR\x0edisksElsewhere:Oҵ\x18Kvm=name from to phase copied total done moved reason disk? disks_elsewhere?\"d\n" +
 	"\bProgress\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x18\n" +
@@ -35265,11 +37415,11 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x11NodeRemoveRequest\x12\x1d\n" +
 	"\x04node\x18\x01 \x01(\tB\t\x80\xb5\x18\x02\xa8\xb6\x18\x80\bR\x04node\"(\n" +
 	"\x12NodeRemoveResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\"\xd2\x01\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"\xd8\x01\n" +
 	"\x10NodeDrainRequest\x12\x1d\n" +
 	"\x04node\x18\x01 \x01(\tB\t\x80\xb5\x18\x02\xa8\xb6\x18\x80\bR\x04node\x12\x1b\n" +
-	"\x05force\x18\x02 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x05force\x12\x14\n" +
-	"\x05check\x18\x03 \x01(\bR\x05check\x12\x1a\n" +
+	"\x05force\x18\x02 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x05force\x12\x1a\n" +
+	"\x05check\x18\x03 \x01(\bB\x04\xf8\xb6\x18\x01R\x05check\x12\x1a\n" +
 	"\bshutdown\x18\x04 \x01(\bR\bshutdown\x12\x18\n" +
 	"\x03why\x18\x05 \x01(\tB\x06\xa8\xb6\x18\x80\x80\x01R\x03why\x12\x1c\n" +
 	"\twithin_ms\x18\xd0\x0f \x01(\x03R\bwithinMs\x12\x18\n" +
@@ -35342,7 +37492,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02on\x18\x03 \x01(\bR\x02on\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12\x17\n" +
-	"\atook_ms\x18\x05 \x01(\x03R\x06tookMs\"\xda\x02\n" +
+	"\atook_ms\x18\x05 \x01(\x03R\x06tookMs\"\x9c\x03\n" +
 	"\n" +
 	"NotifyInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -35356,7 +37506,9 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05kinds\x18\t \x03(\tR\x05kinds\x12\x18\n" +
 	"\afailing\x18\n" +
 	" \x01(\tR\afailing\x12\x18\n" +
-	"\awaiting\x18\v \x01(\rR\awaiting:Lҵ\x18Hname mail from server user webhook secret severity kinds waiting failing\"\x13\n" +
+	"\awaiting\x18\v \x01(\rR\awaiting\x12\x15\n" +
+	"\x05state\x18\xd4\x02 \x01(\tR\x05state\x12\x1a\n" +
+	"\btried_ms\x18\xd5\x02 \x01(\x03R\atriedMs:[ҵ\x18Wname mail from server user webhook secret severity kinds waiting failing state tried_ms\"\x13\n" +
 	"\x11NotifyListRequest\"J\n" +
 	"\x12NotifyListResponse\x124\n" +
 	"\atargets\x18\x01 \x03(\v2\x1a.quorate.api.v1.NotifyInfoR\atargets\"\xb1\x02\n" +
@@ -35373,7 +37525,25 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\xa0\xb6\x18\x01\xa8\xb6\x18\x80\x80\x01R\x06secret\x12!\n" +
 	"\bseverity\x18\b \x01(\tB\x05\xa8\xb6\x18\x80\bR\bseverity\x12 \n" +
 	"\x05kinds\x18\t \x03(\tB\n" +
-	"\xa8\xb6\x18\x80\b\xb0\xb6\x18\xe8\aR\x05kinds\"5\n" +
+	"\xa8\xb6\x18\x80\b\xb0\xb6\x18\xe8\aR\x05kinds\"\xe7\x02\n" +
+	"\x16NotifyTargetSetRequest\x12\x1e\n" +
+	"\x04name\x18\x01 \x01(\tB\n" +
+	"\x80\xb5\x18\x98\a\xa8\xb6\x18\x80\bR\x04name\x12\x1e\n" +
+	"\x04mail\x18\x02 \x03(\tB\n" +
+	"\xa8\xb6\x18\x80\b\xb0\xb6\x18\xe8\aR\x04mail\x12$\n" +
+	"\awebhook\x18\x03 \x01(\tB\n" +
+	"\xa0\xb6\x18\x01\xa8\xb6\x18\x80\x80\x01R\awebhook\x12\x1d\n" +
+	"\x06server\x18\x04 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x06server\x12\x1e\n" +
+	"\x04from\x18\x05 \x01(\tB\x05\xa8\xb6\x18\x80\bH\x00R\x04from\x88\x01\x01\x12\x19\n" +
+	"\x04user\x18\x06 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x04user\x12\"\n" +
+	"\x06secret\x18\a \x01(\tB\n" +
+	"\xa0\xb6\x18\x01\xa8\xb6\x18\x80\x80\x01R\x06secret\x12!\n" +
+	"\bseverity\x18\b \x01(\tB\x05\xa8\xb6\x18\x80\bR\bseverity\x12 \n" +
+	"\x05kinds\x18\t \x03(\tB\n" +
+	"\xa8\xb6\x18\x80\b\xb0\xb6\x18\xe8\aR\x05kinds\x12\x1b\n" +
+	"\tno_secret\x18\n" +
+	" \x01(\bR\bnoSecretB\a\n" +
+	"\x05_from\"5\n" +
 	"\x13NotifyRemoveRequest\x12\x1e\n" +
 	"\x04name\x18\x01 \x01(\tB\n" +
 	"\x80\xb5\x18\x98\a\xa8\xb6\x18\x80\bR\x04name\"\x16\n" +
@@ -35658,7 +37828,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04boot\x18\x03 \x01(\bR\x04boot\x12(\n" +
 	"\fconsole_text\x18\x04 \x01(\tB\x05\xa8\xb6\x18\x80 R\vconsoleText\x12\x17\n" +
 	"\aboot_ms\x18\x05 \x01(\x03R\x06bootMs\x12!\n" +
-	"\x06volume\x18\x06 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\"\xeb\x03\n" +
+	"\x06volume\x18\x06 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\"\xf1\x03\n" +
 	"\x14BackupRestoreRequest\x122\n" +
 	"\x05point\x18\x01 \x01(\v2\x1c.quorate.api.v1.BackupChoiceR\x05point\x12\x1c\n" +
 	"\x03key\x18\x02 \x01(\tB\n" +
@@ -35666,8 +37836,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\bnew_name\x18\x03 \x01(\tB\x05\xa8\xb6\x18\x80\bR\anewName\x12!\n" +
 	"\x06volume\x18\x04 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\x12\x18\n" +
 	"\areplace\x18\x05 \x01(\bR\areplace\x12#\n" +
-	"\rkeep_identity\x18\x06 \x01(\bR\fkeepIdentity\x12\x14\n" +
-	"\x05check\x18\a \x01(\bR\x05check\x12\x1e\n" +
+	"\rkeep_identity\x18\x06 \x01(\bR\fkeepIdentity\x12\x1a\n" +
+	"\x05check\x18\a \x01(\bB\x04\xf8\xb6\x18\x01R\x05check\x12\x1e\n" +
 	"\n" +
 	"after_stop\x18\xc8\v \x01(\bR\tafterStop\x121\n" +
 	"\x05start\x18\xec\x0e \x01(\v2\x1a.quorate.api.v1.EarlyStartR\x05start\x12\x1a\n" +
@@ -36835,14 +39005,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x1e\n" +
 	"\n" +
-	"cloud_init\x18\xaa\x06 \x01(\bR\tcloudInit\"\xd2\x05\n" +
+	"cloud_init\x18\xaa\x06 \x01(\bR\tcloudInit\"\xd8\x05\n" +
 	"\x0fVmImportRequest\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12!\n" +
 	"\x06volume\x18\x02 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\x12 \n" +
 	"\x05files\x18\x03 \x03(\tB\n" +
 	"\xa8\xb6\x18\x80 \xb0\xb6\x18\x90NR\x05files\x12@\n" +
-	"\bnetworks\x18\x04 \x03(\v2\x1d.quorate.api.v1.ImportNetworkB\x05\xb0\xb6\x18\xe8\aR\bnetworks\x12\x14\n" +
-	"\x05check\x18\x05 \x01(\bR\x05check\x12\x1d\n" +
+	"\bnetworks\x18\x04 \x03(\v2\x1d.quorate.api.v1.ImportNetworkB\x05\xb0\xb6\x18\xe8\aR\bnetworks\x12\x1a\n" +
+	"\x05check\x18\x05 \x01(\bB\x04\xf8\xb6\x18\x01R\x05check\x12\x1d\n" +
 	"\n" +
 	"memory_mib\x18\x06 \x01(\x03R\tmemoryMib\x12\x12\n" +
 	"\x04cpus\x18\a \x01(\x05R\x04cpus\x12!\n" +
@@ -36911,11 +39081,11 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0fVmRemoveRequest\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12$\n" +
 	"\rdiscard_state\x18\xa0\x01 \x01(\bR\fdiscardState\"\x12\n" +
-	"\x10VmRemoveResponse\"i\n" +
+	"\x10VmRemoveResponse\"o\n" +
 	"\x0fVmDeleteRequest\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12!\n" +
-	"\x06volume\x18\x02 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\x12\x14\n" +
-	"\x05check\x18\x03 \x01(\bR\x05check\"\x96\x02\n" +
+	"\x06volume\x18\x02 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\x12\x1a\n" +
+	"\x05check\x18\x03 \x01(\bB\x04\xf8\xb6\x18\x01R\x05check\"\x96\x02\n" +
 	"\x10VmDeleteResponse\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12)\n" +
 	"\x10highly_available\x18\x02 \x01(\bR\x0fhighlyAvailable\x12\x14\n" +
@@ -36951,12 +39121,12 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"StartPlace\x12\x1d\n" +
 	"\x04node\x18\x01 \x01(\tB\t\x80\xb5\x18\x02\xa8\xb6\x18\x80\bR\x04node\x12\x12\n" +
 	"\x04best\x18\x02 \x01(\bR\x04best\x12\x17\n" +
-	"\aif_fits\x18\x03 \x01(\bR\x06ifFits\"\x8d\x01\n" +
+	"\aif_fits\x18\x03 \x01(\bR\x06ifFits\"\x93\x01\n" +
 	"\x0eVmStartRequest\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12\x12\n" +
 	"\x04wait\x18\x02 \x01(\bR\x04wait\x121\n" +
-	"\x05place\x18\xd0\x0f \x01(\v2\x1a.quorate.api.v1.StartPlaceR\x05place\x12\x15\n" +
-	"\x05check\x18\xd1\x0f \x01(\bR\x05check\"\xed\x01\n" +
+	"\x05place\x18\xd0\x0f \x01(\v2\x1a.quorate.api.v1.StartPlaceR\x05place\x12\x1b\n" +
+	"\x05check\x18\xd1\x0f \x01(\bB\x04\xf8\xb6\x18\x01R\x05check\"\xed\x01\n" +
 	"\x0fVmStartResponse\x12/\n" +
 	"\x05group\x18\x01 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\x12\x13\n" +
 	"\x04node\x18\xd0\x0f \x01(\tR\x04node\x12\x11\n" +
@@ -37072,7 +39242,13 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x1b\n" +
 	"\x05point\x18\x03 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x05point\x12\x19\n" +
 	"\bstay_off\x18\x04 \x01(\bR\astayOff\x121\n" +
-	"\x05start\x18\xec\x0e \x01(\v2\x1a.quorate.api.v1.EarlyStartR\x05start\"\xd5\x01\n" +
+	"\x05start\x18\xec\x0e \x01(\v2\x1a.quorate.api.v1.EarlyStartR\x05start\"R\n" +
+	"\x1cReplicaFailoverCheckResponse\x122\n" +
+	"\x05notes\x18\x01 \x03(\v2\x1c.quorate.api.v1.FailoverNoteR\x05notes\"S\n" +
+	"\fFailoverNote\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12/\n" +
+	"\n" +
+	"coded_text\x18\x02 \x01(\v2\x10.quorate.MessageR\tcodedText\"\xd5\x01\n" +
 	"\x12ReplicaTestRequest\x12$\n" +
 	"\amachine\x18\x01 \x01(\tB\n" +
 	"\x80\xb5\x18\xb9\b\xa8\xb6\x18\x80\bR\amachine\x12\x1b\n" +
@@ -37543,8 +39719,9 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\bLogPiece\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x14\n" +
-	"\x05fault\x18\x03 \x01(\tR\x05fault\"\xd8\x01\n" +
-	"\rEventsRequest\x12\x16\n" +
+	"\x05fault\x18\x03 \x01(\tR\x05fault\"\xf1\x01\n" +
+	"\rEventsRequest\x12\x17\n" +
+	"\x06recent\x18\xac\x02 \x01(\bR\x06recent\x12\x16\n" +
 	"\x06follow\x18\x01 \x01(\bR\x06follow\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x19\n" +
 	"\bsince_ms\x18\x03 \x01(\x03R\asinceMs\x12\x1f\n" +
@@ -37593,13 +39770,13 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\akeep_ms\x18\x02 \x01(\x03R\x06keepMs\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x03 \x03(\tR\n" +
-	"unreadable\"\xfa\x01\n" +
+	"unreadable\"\x80\x02\n" +
 	"\x13TrashRestoreRequest\x12\x1b\n" +
 	"\x05entry\x18\x01 \x01(\tB\x05\xa8\xb6\x18\x80\bR\x05entry\x12!\n" +
 	"\x06volume\x18\x02 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\x12 \n" +
 	"\bnew_name\x18\x03 \x01(\tB\x05\xa8\xb6\x18\x80\bR\anewName\x12\x18\n" +
-	"\areplace\x18\x04 \x01(\bR\areplace\x12\x14\n" +
-	"\x05check\x18\x05 \x01(\bR\x05check\x12\x1e\n" +
+	"\areplace\x18\x04 \x01(\bR\areplace\x12\x1a\n" +
+	"\x05check\x18\x05 \x01(\bB\x04\xf8\xb6\x18\x01R\x05check\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x06 \x01(\bR\n" +
 	"incomplete\x121\n" +
@@ -37624,83 +39801,86 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"\b_keep_ms\"+\n" +
 	"\x10TrashSetResponse\x12\x17\n" +
-	"\akeep_ms\x18\x01 \x01(\x03R\x06keepMs2\xb7\x01\n" +
-	"\x10EnrolmentService\x12X\n" +
-	"\tChallenge\x12 .quorate.api.v1.ChallengeRequest\x1a!.quorate.api.v1.ChallengeResponse\"\x06\x82\xb5\x18\x02\b\x01\x12I\n" +
-	"\x04Open\x12\x1b.quorate.api.v1.OpenRequest\x1a\x1c.quorate.api.v1.OpenResponse\"\x06\x82\xb5\x18\x02\b\x012\\\n" +
-	"\fLoginService\x12L\n" +
-	"\x05Login\x12\x1c.quorate.api.v1.LoginRequest\x1a\x1d.quorate.api.v1.LoginResponse\"\x06\x82\xb5\x18\x02\b\x012\xee\x11\n" +
-	"\x0eAccountService\x12`\n" +
-	"\vAccountList\x12\".quorate.api.v1.AccountListRequest\x1a#.quorate.api.v1.AccountListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12V\n" +
+	"\akeep_ms\x18\x01 \x01(\x03R\x06keepMs*B\n" +
+	"\x06Effect\x12\x16\n" +
+	"\x12EFFECT_UNSPECIFIED\x10\x00\x12\t\n" +
+	"\x05READS\x10\x01\x12\b\n" +
+	"\x04STEP\x10\x02\x12\v\n" +
+	"\aSIGN_IN\x10\x032\xbf\x01\n" +
+	"\x10EnrolmentService\x12\\\n" +
+	"\tChallenge\x12 .quorate.api.v1.ChallengeRequest\x1a!.quorate.api.v1.ChallengeResponse\"\n" +
+	"\x82\xb5\x18\x02\b\x01\xf0\xb6\x18\x01\x12M\n" +
+	"\x04Open\x12\x1b.quorate.api.v1.OpenRequest\x1a\x1c.quorate.api.v1.OpenResponse\"\n" +
+	"\x82\xb5\x18\x02\b\x01\xf0\xb6\x18\x022`\n" +
+	"\fLoginService\x12P\n" +
+	"\x05Login\x12\x1c.quorate.api.v1.LoginRequest\x1a\x1d.quorate.api.v1.LoginResponse\"\n" +
+	"\x82\xb5\x18\x02\b\x01\xf0\xb6\x18\x032\x8a\x12\n" +
+	"\x0eAccountService\x12d\n" +
+	"\vAccountList\x12\".quorate.api.v1.AccountListRequest\x1a#.quorate.api.v1.AccountListResponse\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12V\n" +
 	"\n" +
 	"AccountAdd\x12!.quorate.api.v1.AccountAddRequest\x1a\x1b.quorate.api.v1.AccountInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12V\n" +
 	"\n" +
 	"AccountSet\x12!.quorate.api.v1.AccountSetRequest\x1a\x1b.quorate.api.v1.AccountInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12f\n" +
-	"\rAccountRemove\x12$.quorate.api.v1.AccountRemoveRequest\x1a%.quorate.api.v1.AccountRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
+	"\rAccountRemove\x12$.quorate.api.v1.AccountRemoveRequest\x1a%.quorate.api.v1.AccountRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12a\n" +
 	"\n" +
-	"OwnAccount\x12!.quorate.api.v1.OwnAccountRequest\x1a\".quorate.api.v1.OwnAccountResponse\"\b\x82\xb5\x18\x04@\x01P\x01\x12i\n" +
+	"OwnAccount\x12!.quorate.api.v1.OwnAccountRequest\x1a\".quorate.api.v1.OwnAccountResponse\"\f\x82\xb5\x18\x04@\x01P\x01\xf0\xb6\x18\x01\x12i\n" +
 	"\x0eOwnPasswordSet\x12%.quorate.api.v1.OwnPasswordSetRequest\x1a&.quorate.api.v1.OwnPasswordSetResponse\"\b\x82\xb5\x18\x04@\x01P\x01\x12u\n" +
-	"\x12OwnSecondFactorSet\x12).quorate.api.v1.OwnSecondFactorSetRequest\x1a*.quorate.api.v1.OwnSecondFactorSetResponse\"\b\x82\xb5\x18\x04@\x01P\x01\x12f\n" +
-	"\rDirectoryList\x12$.quorate.api.v1.DirectoryListRequest\x1a%.quorate.api.v1.DirectoryListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12\xa8\x01\n" +
+	"\x12OwnSecondFactorSet\x12).quorate.api.v1.OwnSecondFactorSetRequest\x1a*.quorate.api.v1.OwnSecondFactorSetResponse\"\b\x82\xb5\x18\x04@\x01P\x01\x12j\n" +
+	"\rDirectoryList\x12$.quorate.api.v1.DirectoryListRequest\x1a%.quorate.api.v1.DirectoryListResponse\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12\xa8\x01\n" +
 	"\fDirectorySet\x12#.quorate.api.v1.DirectorySetRequest\x1a\x1d.quorate.api.v1.DirectoryInfo\"T\x82\xb5\x18P(\x012Lonly root on a node can set up directories: run `clusterctl directory` there\x12\xbf\x01\n" +
 	"\x0fDirectoryRemove\x12&.quorate.api.v1.DirectoryRemoveRequest\x1a'.quorate.api.v1.DirectoryRemoveResponse\"[\x82\xb5\x18W(\x012Sonly root on a node can remove directories: run `clusterctl directory remove` there\x12\xb4\x01\n" +
-	"\x0eDirectoryGrant\x12%.quorate.api.v1.DirectoryGrantRequest\x1a\x1d.quorate.api.v1.DirectoryInfo\"\\\x82\xb5\x18X(\x012Tonly root on a node can give roles to groups: run `clusterctl directory grant` there\x12\xc9\x01\n" +
-	"\x0fDirectoryLookup\x12&.quorate.api.v1.DirectoryLookupRequest\x1a'.quorate.api.v1.DirectoryLookupResponse\"e\x82\xb5\x18a(\x012]only root on a node can look up users in a directory: run `clusterctl directory lookup` there\x12i\n" +
-	"\x0eDirectoryCheck\x12%.quorate.api.v1.DirectoryCheckRequest\x1a&.quorate.api.v1.DirectoryCheckResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12e\n" +
-	"\x0eDirectoryProbe\x12#.quorate.api.v1.DirectorySetRequest\x1a&.quorate.api.v1.DirectoryCheckResponse\"\x06\x82\xb5\x18\x02\x18\x01\x12g\n" +
-	"\x10SignInPolicyShow\x12'.quorate.api.v1.SignInPolicyShowRequest\x1a .quorate.api.v1.SignInPolicyInfo\"\b\x82\xb5\x18\x04(\x01@\x01\x12e\n" +
-	"\x0fSignInPolicySet\x12&.quorate.api.v1.SignInPolicySetRequest\x1a .quorate.api.v1.SignInPolicyInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12b\n" +
-	"\vSessionList\x12\".quorate.api.v1.SessionListRequest\x1a#.quorate.api.v1.SessionListResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12`\n" +
+	"\x0eDirectoryGrant\x12%.quorate.api.v1.DirectoryGrantRequest\x1a\x1d.quorate.api.v1.DirectoryInfo\"\\\x82\xb5\x18X(\x012Tonly root on a node can give roles to groups: run `clusterctl directory grant` there\x12\xcd\x01\n" +
+	"\x0fDirectoryLookup\x12&.quorate.api.v1.DirectoryLookupRequest\x1a'.quorate.api.v1.DirectoryLookupResponse\"i\x82\xb5\x18a(\x012]only root on a node can look up users in a directory: run `clusterctl directory lookup` there\xf0\xb6\x18\x01\x12m\n" +
+	"\x0eDirectoryCheck\x12%.quorate.api.v1.DirectoryCheckRequest\x1a&.quorate.api.v1.DirectoryCheckResponse\"\f\x82\xb5\x18\x04 \x01(\x01\xf0\xb6\x18\x01\x12e\n" +
+	"\x0eDirectoryProbe\x12#.quorate.api.v1.DirectorySetRequest\x1a&.quorate.api.v1.DirectoryCheckResponse\"\x06\x82\xb5\x18\x02\x18\x01\x12k\n" +
+	"\x10SignInPolicyShow\x12'.quorate.api.v1.SignInPolicyShowRequest\x1a .quorate.api.v1.SignInPolicyInfo\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12e\n" +
+	"\x0fSignInPolicySet\x12&.quorate.api.v1.SignInPolicySetRequest\x1a .quorate.api.v1.SignInPolicyInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12f\n" +
+	"\vSessionList\x12\".quorate.api.v1.SessionListRequest\x1a#.quorate.api.v1.SessionListResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12`\n" +
 	"\n" +
 	"SessionEnd\x12!.quorate.api.v1.SessionEndRequest\x1a#.quorate.api.v1.SessionListResponse\"\n" +
 	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12a\n" +
-	"\fSignInReport\x12#.quorate.api.v1.SignInReportRequest\x1a$.quorate.api.v1.SignInReportResponse\"\x06\x82\xb5\x18\x02\x18\x012\x80\x16\n" +
-	"\vNodeService\x12\\\n" +
-	"\bDescribe\x12\x1f.quorate.api.v1.DescribeRequest\x1a\x1f.quorate.api.v1.NodeDescription\"\x0e\x82\xb5\x18\n" +
-	"\x10\x01\x18\x01(\x01@\x01P\x01\x12\xbd\x01\n" +
+	"\fSignInReport\x12#.quorate.api.v1.SignInReportRequest\x1a$.quorate.api.v1.SignInReportResponse\"\x06\x82\xb5\x18\x02\x18\x012\xb0\x16\n" +
+	"\vNodeService\x12`\n" +
+	"\bDescribe\x12\x1f.quorate.api.v1.DescribeRequest\x1a\x1f.quorate.api.v1.NodeDescription\"\x12\x82\xb5\x18\n" +
+	"\x10\x01\x18\x01(\x01@\x01P\x01\xf0\xb6\x18\x01\x12\xbd\x01\n" +
 	"\x06Enroll\x12\x1d.quorate.api.v1.EnrollRequest\x1a\x1e.quorate.api.v1.EnrollResponse\"t\x82\xb5\x18p(\x012lan enrolment line contains a secret, so only root on its node can get it: run `clusterctl node enroll` there\x12K\n" +
-	"\x04Join\x12\x1b.quorate.api.v1.JoinRequest\x1a\x1c.quorate.api.v1.JoinResponse\"\b\x82\xb5\x18\x04\x10\x01(\x01\x12d\n" +
-	"\vSanDiscover\x12\".quorate.api.v1.SanDiscoverRequest\x1a#.quorate.api.v1.SanDiscoverResponse\"\f\x82\xb5\x18\b\x10\x01\x18\x01 \x01(\x01\x12Y\n" +
+	"\x04Join\x12\x1b.quorate.api.v1.JoinRequest\x1a\x1c.quorate.api.v1.JoinResponse\"\b\x82\xb5\x18\x04\x10\x01(\x01\x12h\n" +
+	"\vSanDiscover\x12\".quorate.api.v1.SanDiscoverRequest\x1a#.quorate.api.v1.SanDiscoverResponse\"\x10\x82\xb5\x18\b\x10\x01\x18\x01 \x01(\x01\xf0\xb6\x18\x01\x12Y\n" +
 	"\bSanLogin\x12\x1f.quorate.api.v1.SanLoginRequest\x1a .quorate.api.v1.SanLoginResponse\"\n" +
-	"\x82\xb5\x18\x06\x10\x01 \x01(\x01\x12X\n" +
-	"\aSanList\x12\x1e.quorate.api.v1.SanListRequest\x1a\x1f.quorate.api.v1.SanListResponse\"\f\x82\xb5\x18\b\x10\x01\x18\x01(\x01@\x01\x12Y\n" +
+	"\x82\xb5\x18\x06\x10\x01 \x01(\x01\x12\\\n" +
+	"\aSanList\x12\x1e.quorate.api.v1.SanListRequest\x1a\x1f.quorate.api.v1.SanListResponse\"\x10\x82\xb5\x18\b\x10\x01\x18\x01(\x01@\x01\xf0\xb6\x18\x01\x12Y\n" +
 	"\bProbeLun\x12\x1f.quorate.api.v1.ProbeLunRequest\x1a .quorate.api.v1.ProbeLunResponse\"\n" +
 	"\x82\xb5\x18\x06\x10\x01\x18\x01(\x01\x12]\n" +
 	"\n" +
 	"ProbeShare\x12!.quorate.api.v1.ProbeShareRequest\x1a\".quorate.api.v1.ProbeShareResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12Z\n" +
-	"\tProbeUnit\x12 .quorate.api.v1.ProbeUnitRequest\x1a!.quorate.api.v1.ProbeUnitResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12P\n" +
-	"\x05Reach\x12\x1c.quorate.api.v1.ReachRequest\x1a\x1d.quorate.api.v1.ReachResponse\"\n" +
-	"\x82\xb5\x18\x06\x10\x01\x18\x01(\x01\x12S\n" +
-	"\x06Survey\x12\x1d.quorate.api.v1.SurveyRequest\x1a\x1e.quorate.api.v1.SurveyResponse\"\n" +
-	"\x82\xb5\x18\x06\x10\x01\x18\x01(\x01\x12_\n" +
+	"\tProbeUnit\x12 .quorate.api.v1.ProbeUnitRequest\x1a!.quorate.api.v1.ProbeUnitResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12T\n" +
+	"\x05Reach\x12\x1c.quorate.api.v1.ReachRequest\x1a\x1d.quorate.api.v1.ReachResponse\"\x0e\x82\xb5\x18\x06\x10\x01\x18\x01(\x01\xf0\xb6\x18\x01\x12W\n" +
+	"\x06Survey\x12\x1d.quorate.api.v1.SurveyRequest\x1a\x1e.quorate.api.v1.SurveyResponse\"\x0e\x82\xb5\x18\x06\x10\x01\x18\x01(\x01\xf0\xb6\x18\x01\x12_\n" +
 	"\n" +
 	"ProbeVlans\x12!.quorate.api.v1.ProbeVlansRequest\x1a\".quorate.api.v1.ProbeVlansResponse\"\n" +
-	"\x82\xb5\x18\x06\x10\x01\x18\x01(\x01\x12Y\n" +
-	"\bStanding\x12\x1f.quorate.api.v1.StandingRequest\x1a .quorate.api.v1.StandingResponse\"\n" +
-	"\x82\xb5\x18\x06\x18\x01(\x018\x01\x12]\n" +
+	"\x82\xb5\x18\x06\x10\x01\x18\x01(\x01\x12]\n" +
+	"\bStanding\x12\x1f.quorate.api.v1.StandingRequest\x1a .quorate.api.v1.StandingResponse\"\x0e\x82\xb5\x18\x06\x18\x01(\x018\x01\xf0\xb6\x18\x01\x12a\n" +
 	"\n" +
-	"Migrations\x12!.quorate.api.v1.MigrationsRequest\x1a\".quorate.api.v1.MigrationsResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12K\n" +
-	"\x04Load\x12\x1b.quorate.api.v1.LoadRequest\x1a\x1c.quorate.api.v1.LoadResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12l\n" +
-	"\x0fStorageProgress\x12&.quorate.api.v1.StorageProgressRequest\x1a'.quorate.api.v1.StorageProgressResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12i\n" +
-	"\x0eMigrationFacts\x12%.quorate.api.v1.MigrationFactsRequest\x1a&.quorate.api.v1.MigrationFactsResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12d\n" +
-	"\tCheckMove\x12%.quorate.api.v1.MigrationCheckRequest\x1a&.quorate.api.v1.MigrationCheckResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12Z\n" +
+	"Migrations\x12!.quorate.api.v1.MigrationsRequest\x1a\".quorate.api.v1.MigrationsResponse\"\f\x82\xb5\x18\x04\x18\x01(\x01\xf0\xb6\x18\x01\x12O\n" +
+	"\x04Load\x12\x1b.quorate.api.v1.LoadRequest\x1a\x1c.quorate.api.v1.LoadResponse\"\f\x82\xb5\x18\x04\x18\x01(\x01\xf0\xb6\x18\x01\x12p\n" +
+	"\x0fStorageProgress\x12&.quorate.api.v1.StorageProgressRequest\x1a'.quorate.api.v1.StorageProgressResponse\"\f\x82\xb5\x18\x04\x18\x01(\x01\xf0\xb6\x18\x01\x12m\n" +
+	"\x0eMigrationFacts\x12%.quorate.api.v1.MigrationFactsRequest\x1a&.quorate.api.v1.MigrationFactsResponse\"\f\x82\xb5\x18\x04\x18\x01(\x01\xf0\xb6\x18\x01\x12h\n" +
+	"\tCheckMove\x12%.quorate.api.v1.MigrationCheckRequest\x1a&.quorate.api.v1.MigrationCheckResponse\"\f\x82\xb5\x18\x04\x18\x01(\x01\xf0\xb6\x18\x01\x12Z\n" +
 	"\vCheckVolume\x12\x1f.quorate.api.v1.CsvCheckRequest\x1a .quorate.api.v1.CsvCheckResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12l\n" +
 	"\x0fAnswerDirectory\x12&.quorate.api.v1.AnswerDirectoryRequest\x1a'.quorate.api.v1.AnswerDirectoryResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12]\n" +
 	"\n" +
 	"GrowVolume\x12!.quorate.api.v1.GrowVolumeRequest\x1a\".quorate.api.v1.GrowVolumeResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12Z\n" +
 	"\tTestUnmap\x12 .quorate.api.v1.TestUnmapRequest\x1a!.quorate.api.v1.TestUnmapResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12Z\n" +
 	"\tTestPower\x12 .quorate.api.v1.TestPowerRequest\x1a!.quorate.api.v1.TestPowerResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12W\n" +
-	"\bSendTest\x12\x1f.quorate.api.v1.SendTestRequest\x1a .quorate.api.v1.SendTestResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12i\n" +
-	"\x0eBackupProgress\x12%.quorate.api.v1.BackupProgressRequest\x1a&.quorate.api.v1.BackupProgressResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12`\n" +
+	"\bSendTest\x12\x1f.quorate.api.v1.SendTestRequest\x1a .quorate.api.v1.SendTestResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12m\n" +
+	"\x0eBackupProgress\x12%.quorate.api.v1.BackupProgressRequest\x1a&.quorate.api.v1.BackupProgressResponse\"\f\x82\xb5\x18\x04\x18\x01(\x01\xf0\xb6\x18\x01\x12`\n" +
 	"\vBackupReach\x12\".quorate.api.v1.BackupReachRequest\x1a#.quorate.api.v1.BackupReachResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12R\n" +
 	"\aCertify\x12\x1e.quorate.api.v1.CertifyRequest\x1a\x1f.quorate.api.v1.CertifyResponse\"\x06\x82\xb5\x18\x02\x18\x01\x12O\n" +
 	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x01\x12[\n" +
 	"\n" +
-	"ImportRead\x12!.quorate.api.v1.ImportReadRequest\x1a\".quorate.api.v1.ImportReadResponse\"\x06\x82\xb5\x18\x02\x18\x012\xeb\x80\x01\n" +
-	"\x0eClusterService\x12V\n" +
-	"\aVersion\x12\x1e.quorate.api.v1.VersionRequest\x1a\x1f.quorate.api.v1.VersionResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12W\n" +
+	"ImportRead\x12!.quorate.api.v1.ImportReadRequest\x1a\".quorate.api.v1.ImportReadResponse\"\x06\x82\xb5\x18\x02\x18\x012\xff\x81\x01\n" +
+	"\x0eClusterService\x12Z\n" +
+	"\aVersion\x12\x1e.quorate.api.v1.VersionRequest\x1a\x1f.quorate.api.v1.VersionResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12W\n" +
 	"\bValidate\x12\x1f.quorate.api.v1.ValidateRequest\x1a\x1e.quorate.api.v1.ValidateUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12\x9e\x01\n" +
 	"\x06Create\x12\x1d.quorate.api.v1.CreateRequest\x1a\x18.quorate.api.v1.Progress\"Y\x82\xb5\x18U(\x012Qonly root on one of its nodes can create a cluster: run `clusterctl create` there0\x01\x12\x92\x01\n" +
 	"\aNodeAdd\x12\x1e.quorate.api.v1.NodeAddRequest\x1a\x18.quorate.api.v1.Progress\"K\x82\xb5\x18G(\x012Conly root on a node can add a node: run `clusterctl node add` there0\x01\x12T\n" +
@@ -37710,14 +39890,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\tNodeDrain\x12 .quorate.api.v1.NodeDrainRequest\x1a!.quorate.api.v1.NodeDrainResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12]\n" +
 	"\n" +
 	"NodeResume\x12!.quorate.api.v1.NodeResumeRequest\x1a\".quorate.api.v1.NodeResumeResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12l\n" +
-	"\x0fQuarantineClear\x12&.quorate.api.v1.QuarantineClearRequest\x1a'.quorate.api.v1.QuarantineClearResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Z\n" +
-	"\tFenceList\x12 .quorate.api.v1.FenceListRequest\x1a!.quorate.api.v1.FenceListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12P\n" +
+	"\x0fQuarantineClear\x12&.quorate.api.v1.QuarantineClearRequest\x1a'.quorate.api.v1.QuarantineClearResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12^\n" +
+	"\tFenceList\x12 .quorate.api.v1.FenceListRequest\x1a!.quorate.api.v1.FenceListResponse\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12P\n" +
 	"\bFenceSet\x12\x1f.quorate.api.v1.FenceSetRequest\x1a\x19.quorate.api.v1.FenceInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12Z\n" +
 	"\tFenceTest\x12 .quorate.api.v1.FenceTestRequest\x1a!.quorate.api.v1.FenceTestResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12W\n" +
 	"\bFenceNow\x12\x1f.quorate.api.v1.FenceNowRequest\x1a .quorate.api.v1.FenceNowResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
 	"\bShutdown\x12\x1f.quorate.api.v1.ShutdownRequest\x1a .quorate.api.v1.ShutdownResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12i\n" +
-	"\x0eShutdownCancel\x12%.quorate.api.v1.ShutdownCancelRequest\x1a&.quorate.api.v1.ShutdownCancelResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12c\n" +
-	"\fShutdownPlan\x12#.quorate.api.v1.ShutdownPlanRequest\x1a$.quorate.api.v1.ShutdownPlanResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12Q\n" +
+	"\x0eShutdownCancel\x12%.quorate.api.v1.ShutdownCancelRequest\x1a&.quorate.api.v1.ShutdownCancelResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12g\n" +
+	"\fShutdownPlan\x12#.quorate.api.v1.ShutdownPlanRequest\x1a$.quorate.api.v1.ShutdownPlanResponse\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12Q\n" +
 	"\x06Disarm\x12\x1d.quorate.api.v1.DisarmRequest\x1a\x1e.quorate.api.v1.DisarmResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12H\n" +
 	"\x03Arm\x12\x1a.quorate.api.v1.ArmRequest\x1a\x1b.quorate.api.v1.ArmResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Y\n" +
 	"\bGroupSet\x12\x1f.quorate.api.v1.GroupSetRequest\x1a .quorate.api.v1.GroupSetResponse\"\n" +
@@ -37728,25 +39908,23 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0eResourceRemove\x12%.quorate.api.v1.ResourceRemoveRequest\x1a&.quorate.api.v1.ResourceRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12T\n" +
 	"\aRuleSet\x12\x1e.quorate.api.v1.RuleSetRequest\x1a\x1f.quorate.api.v1.RuleSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
 	"\n" +
-	"RuleRemove\x12!.quorate.api.v1.RuleRemoveRequest\x1a\".quorate.api.v1.RuleRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12V\n" +
-	"\aExplain\x12\x1e.quorate.api.v1.ExplainRequest\x1a\x1f.quorate.api.v1.ExplainResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12K\n" +
-	"\x04Plan\x12\x1b.quorate.api.v1.PlanRequest\x1a\x1c.quorate.api.v1.PlanResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12\\\n" +
-	"\fPlacementSet\x12#.quorate.api.v1.PlacementSetRequest\x1a\x1d.quorate.api.v1.PlacementInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12^\n" +
-	"\rPlacementShow\x12$.quorate.api.v1.PlacementShowRequest\x1a\x1d.quorate.api.v1.PlacementInfo\"\b\x82\xb5\x18\x04(\x01@\x01\x12X\n" +
-	"\vBalanceShow\x12\".quorate.api.v1.BalanceShowRequest\x1a\x1b.quorate.api.v1.BalanceInfo\"\b\x82\xb5\x18\x04(\x01@\x01\x12V\n" +
+	"RuleRemove\x12!.quorate.api.v1.RuleRemoveRequest\x1a\".quorate.api.v1.RuleRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Z\n" +
+	"\aExplain\x12\x1e.quorate.api.v1.ExplainRequest\x1a\x1f.quorate.api.v1.ExplainResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12O\n" +
+	"\x04Plan\x12\x1b.quorate.api.v1.PlanRequest\x1a\x1c.quorate.api.v1.PlanResponse\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12\\\n" +
+	"\fPlacementSet\x12#.quorate.api.v1.PlacementSetRequest\x1a\x1d.quorate.api.v1.PlacementInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12b\n" +
+	"\rPlacementShow\x12$.quorate.api.v1.PlacementShowRequest\x1a\x1d.quorate.api.v1.PlacementInfo\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12\\\n" +
+	"\vBalanceShow\x12\".quorate.api.v1.BalanceShowRequest\x1a\x1b.quorate.api.v1.BalanceInfo\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12V\n" +
 	"\n" +
 	"BalanceSet\x12!.quorate.api.v1.BalanceSetRequest\x1a\x1b.quorate.api.v1.BalanceInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
 	"\n" +
-	"BalanceRun\x12!.quorate.api.v1.BalanceRunRequest\x1a\".quorate.api.v1.BalanceRunResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12`\n" +
-	"\vBalanceTest\x12\".quorate.api.v1.BalanceTestRequest\x1a#.quorate.api.v1.BalanceTestResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12\xcc\x01\n" +
-	"\tUpdateRun\x12 .quorate.api.v1.UpdateRunRequest\x1a\x1a.quorate.api.v1.UpdateInfo\"\x80\x01\x82\xb5\x18|(\x012xan update runs its command as root on the nodes, so only root on a node can start one: run `clusterctl update run` there\x12U\n" +
+	"BalanceRun\x12!.quorate.api.v1.BalanceRunRequest\x1a\".quorate.api.v1.BalanceRunResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12d\n" +
+	"\vBalanceTest\x12\".quorate.api.v1.BalanceTestRequest\x1a#.quorate.api.v1.BalanceTestResponse\"\f\x82\xb5\x18\x04(\x01H\x01\xf0\xb6\x18\x01\x12\xcc\x01\n" +
+	"\tUpdateRun\x12 .quorate.api.v1.UpdateRunRequest\x1a\x1a.quorate.api.v1.UpdateInfo\"\x80\x01\x82\xb5\x18|(\x012xan update runs its command as root on the nodes, so only root on a node can start one: run `clusterctl update run` there\x12Y\n" +
 	"\n" +
-	"UpdateShow\x12!.quorate.api.v1.UpdateShowRequest\x1a\x1a.quorate.api.v1.UpdateInfo\"\b\x82\xb5\x18\x04(\x01@\x01\x12Y\n" +
-	"\fUpdateCancel\x12#.quorate.api.v1.UpdateCancelRequest\x1a\x1a.quorate.api.v1.UpdateInfo\"\b\x82\xb5\x18\x04(\x01H\x01\x12c\n" +
-	"\fFailoverList\x12#.quorate.api.v1.FailoverListRequest\x1a$.quorate.api.v1.FailoverListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12S\n" +
-	"\x06Status\x12\x1d.quorate.api.v1.StatusRequest\x1a\x1e.quorate.api.v1.StatusResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12Z\n" +
+	"UpdateShow\x12!.quorate.api.v1.UpdateShowRequest\x1a\x1a.quorate.api.v1.UpdateInfo\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12Y\n" +
+	"\fUpdateCancel\x12#.quorate.api.v1.UpdateCancelRequest\x1a\x1a.quorate.api.v1.UpdateInfo\"\b\x82\xb5\x18\x04(\x01H\x01\x12g\n" +
+	"\fFailoverList\x12#.quorate.api.v1.FailoverListRequest\x1a$.quorate.api.v1.FailoverListResponse\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12W\n" +
+	"\x06Status\x12\x1d.quorate.api.v1.StatusRequest\x1a\x1e.quorate.api.v1.StatusResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12Z\n" +
 	"\tQuorumSet\x12 .quorate.api.v1.QuorumSetRequest\x1a!.quorate.api.v1.QuorumSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12\xc8\x01\n" +
 	"\vQuorumForce\x12\".quorate.api.v1.QuorumForceRequest\x1a#.quorate.api.v1.QuorumForceResponse\"p\x82\xb5\x18l(\x012honly root on the node whose database is to be kept can force quorum: run `clusterctl quorum force` there\x12T\n" +
 	"\aDiskAdd\x12\x1e.quorate.api.v1.DiskAddRequest\x1a\x1f.quorate.api.v1.DiskAddResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Z\n" +
@@ -37756,17 +39934,15 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\aCsvMove\x12\x1e.quorate.api.v1.CsvMoveRequest\x1a\x1f.quorate.api.v1.CsvMoveResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12i\n" +
 	"\x0eCsvMaintenance\x12%.quorate.api.v1.CsvMaintenanceRequest\x1a&.quorate.api.v1.CsvMaintenanceResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Z\n" +
 	"\tCsvRemove\x12 .quorate.api.v1.CsvRemoveRequest\x1a!.quorate.api.v1.CsvRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Q\n" +
-	"\x06CsvSet\x12\x1d.quorate.api.v1.CsvSetRequest\x1a\x1e.quorate.api.v1.CsvSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12_\n" +
+	"\x06CsvSet\x12\x1d.quorate.api.v1.CsvSetRequest\x1a\x1e.quorate.api.v1.CsvSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12c\n" +
 	"\n" +
-	"CsvTraffic\x12!.quorate.api.v1.CsvTrafficRequest\x1a\".quorate.api.v1.CsvTrafficResponse\"\n" +
-	"\x82\xb5\x18\x06\x18\x01(\x01@\x01\x12W\n" +
+	"CsvTraffic\x12!.quorate.api.v1.CsvTrafficRequest\x1a\".quorate.api.v1.CsvTrafficResponse\"\x0e\x82\xb5\x18\x06\x18\x01(\x01@\x01\xf0\xb6\x18\x01\x12W\n" +
 	"\bCsvUnmap\x12\x1f.quorate.api.v1.CsvUnmapRequest\x1a .quorate.api.v1.CsvUnmapResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12T\n" +
 	"\aCsvGrow\x12\x1e.quorate.api.v1.CsvGrowRequest\x1a\x1f.quorate.api.v1.CsvGrowResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Y\n" +
 	"\bVmCreate\x12\x1f.quorate.api.v1.VmCreateRequest\x1a .quorate.api.v1.VmCreateResponse\"\n" +
 	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12W\n" +
-	"\bVmImport\x12\x1f.quorate.api.v1.VmImportRequest\x1a .quorate.api.v1.VmImportResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12q\n" +
-	"\x10VmCreateProgress\x12'.quorate.api.v1.VmCreateProgressRequest\x1a(.quorate.api.v1.VmCreateProgressResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12P\n" +
+	"\bVmImport\x12\x1f.quorate.api.v1.VmImportRequest\x1a .quorate.api.v1.VmImportResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12u\n" +
+	"\x10VmCreateProgress\x12'.quorate.api.v1.VmCreateProgressRequest\x1a(.quorate.api.v1.VmCreateProgressResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12P\n" +
 	"\x05VmAdd\x12\x1c.quorate.api.v1.VmAddRequest\x1a\x1d.quorate.api.v1.VmAddResponse\"\n" +
 	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12Y\n" +
 	"\bVmRemove\x12\x1f.quorate.api.v1.VmRemoveRequest\x1a .quorate.api.v1.VmRemoveResponse\"\n" +
@@ -37796,26 +39972,22 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\aPeerSet\x12\x1e.quorate.api.v1.PeerSetRequest\x1a\x18.quorate.api.v1.PeerInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12M\n" +
 	"\n" +
 	"PeerRemove\x12\x1b.quorate.api.v1.PeerRequest\x1a\x18.quorate.api.v1.PeerInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12N\n" +
-	"\vPeerConfirm\x12\x1b.quorate.api.v1.PeerRequest\x1a\x18.quorate.api.v1.PeerInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12b\n" +
-	"\vReplicaList\x12\".quorate.api.v1.ReplicaListRequest\x1a#.quorate.api.v1.ReplicaListResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12b\n" +
-	"\rReplicaPoints\x12\x1e.quorate.api.v1.ReplicaRequest\x1a%.quorate.api.v1.ReplicaPointsResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12\\\n" +
+	"\vPeerConfirm\x12\x1b.quorate.api.v1.PeerRequest\x1a\x18.quorate.api.v1.PeerInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12f\n" +
+	"\vReplicaList\x12\".quorate.api.v1.ReplicaListRequest\x1a#.quorate.api.v1.ReplicaListResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12f\n" +
+	"\rReplicaPoints\x12\x1e.quorate.api.v1.ReplicaRequest\x1a%.quorate.api.v1.ReplicaPointsResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12\\\n" +
 	"\rReplicaEnable\x12$.quorate.api.v1.ReplicaEnableRequest\x1a\x1b.quorate.api.v1.ReplicaInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
 	"\x0eReplicaDisable\x12\x1e.quorate.api.v1.ReplicaRequest\x1a\x1b.quorate.api.v1.ReplicaInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12V\n" +
 	"\vReplicaSync\x12\x1e.quorate.api.v1.ReplicaRequest\x1a\x1b.quorate.api.v1.ReplicaInfo\"\n" +
 	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12d\n" +
 	"\x0fReplicaFailover\x12&.quorate.api.v1.ReplicaFailoverRequest\x1a\x1d.quorate.api.v1.ReplicaUpdate\"\b\x82\xb5\x18\x04 \x01(\x010\x01\x12\\\n" +
-	"\vReplicaTest\x12\".quorate.api.v1.ReplicaTestRequest\x1a\x1d.quorate.api.v1.ReplicaUpdate\"\b\x82\xb5\x18\x04 \x01(\x010\x01\x12m\n" +
-	"\x0eCheckpointList\x12%.quorate.api.v1.CheckpointListRequest\x1a&.quorate.api.v1.CheckpointListResponse\"\f\x82\xb5\x18\b\x18\x01(\x01@\x01P\x01\x12g\n" +
+	"\vReplicaTest\x12\".quorate.api.v1.ReplicaTestRequest\x1a\x1d.quorate.api.v1.ReplicaUpdate\"\b\x82\xb5\x18\x04 \x01(\x010\x01\x12q\n" +
+	"\x0eCheckpointList\x12%.quorate.api.v1.CheckpointListRequest\x1a&.quorate.api.v1.CheckpointListResponse\"\x10\x82\xb5\x18\b\x18\x01(\x01@\x01P\x01\xf0\xb6\x18\x01\x12g\n" +
 	"\x10CheckpointCreate\x12'.quorate.api.v1.CheckpointCreateRequest\x1a\x1e.quorate.api.v1.CheckpointInfo\"\n" +
 	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12q\n" +
 	"\x10CheckpointRevert\x12'.quorate.api.v1.CheckpointRevertRequest\x1a(.quorate.api.v1.CheckpointRevertResponse\"\n" +
-	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12{\n" +
-	"\x15CheckpointRevertCheck\x12'.quorate.api.v1.CheckpointRevertRequest\x1a-.quorate.api.v1.CheckpointRevertCheckResponse\"\n" +
-	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12\\\n" +
-	"\tTrashList\x12 .quorate.api.v1.TrashListRequest\x1a!.quorate.api.v1.TrashListResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12g\n" +
+	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12\x7f\n" +
+	"\x15CheckpointRevertCheck\x12'.quorate.api.v1.CheckpointRevertRequest\x1a-.quorate.api.v1.CheckpointRevertCheckResponse\"\x0e\x82\xb5\x18\x06 \x01(\x01P\x01\xf0\xb6\x18\x01\x12`\n" +
+	"\tTrashList\x12 .quorate.api.v1.TrashListRequest\x1a!.quorate.api.v1.TrashListResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12g\n" +
 	"\fTrashRestore\x12#.quorate.api.v1.TrashRestoreRequest\x1a$.quorate.api.v1.TrashRestoreResponse\"\f\x82\xb5\x18\b\x18\x01 \x01(\x01P\x01\x12\xa8\x01\n" +
 	"\n" +
 	"TrashEmpty\x12!.quorate.api.v1.TrashEmptyRequest\x1a\".quorate.api.v1.TrashEmptyResponse\"S\x82\xb5\x18O(\x012Konly root on a node can empty the trash: run `clusterctl trash empty` there\x12W\n" +
@@ -37823,15 +39995,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x10CheckpointDelete\x12'.quorate.api.v1.CheckpointDeleteRequest\x1a(.quorate.api.v1.CheckpointDeleteResponse\"\n" +
 	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12S\n" +
 	"\x06VmMove\x12\x1d.quorate.api.v1.VmMoveRequest\x1a\x1e.quorate.api.v1.VmMoveResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12U\n" +
-	"\x06VmShow\x12\x1d.quorate.api.v1.VmShowRequest\x1a\x1e.quorate.api.v1.VmShowResponse\"\f\x82\xb5\x18\b\x18\x01(\x01@\x01P\x01\x12[\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12Y\n" +
+	"\x06VmShow\x12\x1d.quorate.api.v1.VmShowRequest\x1a\x1e.quorate.api.v1.VmShowResponse\"\x10\x82\xb5\x18\b\x18\x01(\x01@\x01P\x01\xf0\xb6\x18\x01\x12[\n" +
 	"\bVmMedium\x12\x1f.quorate.api.v1.VmMediumRequest\x1a .quorate.api.v1.VmMediumResponse\"\f\x82\xb5\x18\b\x18\x01 \x01(\x01P\x01\x12[\n" +
 	"\bVmChange\x12\x1f.quorate.api.v1.VmChangeRequest\x1a .quorate.api.v1.VmChangeResponse\"\f\x82\xb5\x18\b\x18\x01 \x01(\x01P\x01\x12Y\n" +
-	"\bMediaAdd\x12\x1f.quorate.api.v1.MediaAddRequest\x1a .quorate.api.v1.MediaAddResponse\"\b\x82\xb5\x18\x04 \x01(\x01(\x01\x12\\\n" +
-	"\tMediaList\x12 .quorate.api.v1.MediaListRequest\x1a!.quorate.api.v1.MediaListResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12`\n" +
-	"\vMediaRemove\x12\".quorate.api.v1.MediaRemoveRequest\x1a#.quorate.api.v1.MediaRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12g\n" +
-	"\fVmScreenshot\x12#.quorate.api.v1.VmScreenshotRequest\x1a$.quorate.api.v1.VmScreenshotResponse\"\f\x82\xb5\x18\b\x18\x01(\x01H\x01P\x01\x12a\n" +
+	"\bMediaAdd\x12\x1f.quorate.api.v1.MediaAddRequest\x1a .quorate.api.v1.MediaAddResponse\"\b\x82\xb5\x18\x04 \x01(\x01(\x01\x12`\n" +
+	"\tMediaList\x12 .quorate.api.v1.MediaListRequest\x1a!.quorate.api.v1.MediaListResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12`\n" +
+	"\vMediaRemove\x12\".quorate.api.v1.MediaRemoveRequest\x1a#.quorate.api.v1.MediaRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12k\n" +
+	"\fVmScreenshot\x12#.quorate.api.v1.VmScreenshotRequest\x1a$.quorate.api.v1.VmScreenshotResponse\"\x10\x82\xb5\x18\b\x18\x01(\x01H\x01P\x01\xf0\xb6\x18\x01\x12a\n" +
 	"\n" +
 	"VmSendKeys\x12!.quorate.api.v1.VmSendKeysRequest\x1a\".quorate.api.v1.VmSendKeysResponse\"\f\x82\xb5\x18\b\x18\x01(\x01H\x01P\x01\x12b\n" +
 	"\rVmMoveStorage\x12$.quorate.api.v1.VmMoveStorageRequest\x1a\x1d.quorate.api.v1.StorageUpdate\"\n" +
@@ -37841,50 +40012,41 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\vLiveMigrate\x12\".quorate.api.v1.LiveMigrateRequest\x1a\x1f.quorate.api.v1.MigrationUpdate\"\n" +
 	"\x82\xb5\x18\x06(\x01H\x01P\x010\x01\x12b\n" +
 	"\fQuickMigrate\x12#.quorate.api.v1.QuickMigrateRequest\x1a\x1f.quorate.api.v1.MigrationUpdate\"\n" +
-	"\x82\xb5\x18\x06(\x01H\x01P\x010\x01\x12k\n" +
-	"\x0eMigrationCheck\x12%.quorate.api.v1.MigrationCheckRequest\x1a&.quorate.api.v1.MigrationCheckResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12h\n" +
-	"\rMigrationList\x12$.quorate.api.v1.MigrationListRequest\x1a%.quorate.api.v1.MigrationListResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12n\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x010\x01\x12o\n" +
+	"\x0eMigrationCheck\x12%.quorate.api.v1.MigrationCheckRequest\x1a&.quorate.api.v1.MigrationCheckResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12l\n" +
+	"\rMigrationList\x12$.quorate.api.v1.MigrationListRequest\x1a%.quorate.api.v1.MigrationListResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12n\n" +
 	"\x0fMigrationCancel\x12&.quorate.api.v1.MigrationCancelRequest\x1a'.quorate.api.v1.MigrationCancelResponse\"\n" +
 	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12c\n" +
-	"\fMigrationSet\x12#.quorate.api.v1.MigrationSetRequest\x1a$.quorate.api.v1.MigrationSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Y\n" +
-	"\bTaskList\x12\x1f.quorate.api.v1.TaskListRequest\x1a .quorate.api.v1.TaskListResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12M\n" +
-	"\bTaskShow\x12\x1b.quorate.api.v1.TaskRequest\x1a\x18.quorate.api.v1.TaskInfo\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12O\n" +
+	"\fMigrationSet\x12#.quorate.api.v1.MigrationSetRequest\x1a$.quorate.api.v1.MigrationSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
+	"\bTaskList\x12\x1f.quorate.api.v1.TaskListRequest\x1a .quorate.api.v1.TaskListResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12Q\n" +
+	"\bTaskShow\x12\x1b.quorate.api.v1.TaskRequest\x1a\x18.quorate.api.v1.TaskInfo\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12O\n" +
 	"\n" +
 	"TaskCancel\x12\x1b.quorate.api.v1.TaskRequest\x1a\x18.quorate.api.v1.TaskInfo\"\n" +
-	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12]\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12a\n" +
 	"\n" +
-	"NotifyList\x12!.quorate.api.v1.NotifyListRequest\x1a\".quorate.api.v1.NotifyListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12S\n" +
+	"NotifyList\x12!.quorate.api.v1.NotifyListRequest\x1a\".quorate.api.v1.NotifyListResponse\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12S\n" +
 	"\tNotifyAdd\x12 .quorate.api.v1.NotifyAddRequest\x1a\x1a.quorate.api.v1.NotifyInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12c\n" +
 	"\fNotifyRemove\x12#.quorate.api.v1.NotifyRemoveRequest\x1a$.quorate.api.v1.NotifyRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
 	"\n" +
-	"NotifyTest\x12!.quorate.api.v1.NotifyTestRequest\x1a\".quorate.api.v1.NotifyTestResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12q\n" +
-	"\x10BackupTargetList\x12'.quorate.api.v1.BackupTargetListRequest\x1a(.quorate.api.v1.BackupTargetListResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12\xe4\x01\n" +
+	"NotifyTest\x12!.quorate.api.v1.NotifyTestRequest\x1a\".quorate.api.v1.NotifyTestResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12u\n" +
+	"\x10BackupTargetList\x12'.quorate.api.v1.BackupTargetListRequest\x1a(.quorate.api.v1.BackupTargetListResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12\xe4\x01\n" +
 	"\x0fBackupTargetAdd\x12&.quorate.api.v1.BackupTargetAddRequest\x1a .quorate.api.v1.BackupTargetInfo\"\x86\x01\x82\xb5\x18\x81\x01(\x012}the nodes write to a target's directory as root, so only root on a node can add one: run `clusterctl backup target add` there\x12e\n" +
 	"\x0fBackupTargetSet\x12&.quorate.api.v1.BackupTargetSetRequest\x1a .quorate.api.v1.BackupTargetInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12u\n" +
-	"\x12BackupTargetRemove\x12).quorate.api.v1.BackupTargetRemoveRequest\x1a*.quorate.api.v1.BackupTargetRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12u\n" +
-	"\x12BackupScheduleList\x12).quorate.api.v1.BackupScheduleListRequest\x1a*.quorate.api.v1.BackupScheduleListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12k\n" +
+	"\x12BackupTargetRemove\x12).quorate.api.v1.BackupTargetRemoveRequest\x1a*.quorate.api.v1.BackupTargetRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12y\n" +
+	"\x12BackupScheduleList\x12).quorate.api.v1.BackupScheduleListRequest\x1a*.quorate.api.v1.BackupScheduleListResponse\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12k\n" +
 	"\x11BackupScheduleSet\x12(.quorate.api.v1.BackupScheduleSetRequest\x1a\".quorate.api.v1.BackupScheduleInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12{\n" +
-	"\x14BackupScheduleRemove\x12+.quorate.api.v1.BackupScheduleRemoveRequest\x1a,.quorate.api.v1.BackupScheduleRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12e\n" +
-	"\fBackupStatus\x12#.quorate.api.v1.BackupStatusRequest\x1a$.quorate.api.v1.BackupStatusResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12]\n" +
+	"\x14BackupScheduleRemove\x12+.quorate.api.v1.BackupScheduleRemoveRequest\x1a,.quorate.api.v1.BackupScheduleRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12i\n" +
+	"\fBackupStatus\x12#.quorate.api.v1.BackupStatusRequest\x1a$.quorate.api.v1.BackupStatusResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12]\n" +
 	"\tBackupRun\x12 .quorate.api.v1.BackupRunRequest\x1a\".quorate.api.v1.BackupJobsResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12_\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12c\n" +
 	"\n" +
-	"BackupJobs\x12!.quorate.api.v1.BackupJobsRequest\x1a\".quorate.api.v1.BackupJobsResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12e\n" +
+	"BackupJobs\x12!.quorate.api.v1.BackupJobsRequest\x1a\".quorate.api.v1.BackupJobsResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12e\n" +
 	"\fBackupCancel\x12#.quorate.api.v1.BackupCancelRequest\x1a$.quorate.api.v1.BackupCancelResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12_\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12c\n" +
 	"\n" +
-	"BackupList\x12!.quorate.api.v1.BackupListRequest\x1a\".quorate.api.v1.BackupListResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12\\\n" +
+	"BackupList\x12!.quorate.api.v1.BackupListRequest\x1a\".quorate.api.v1.BackupListResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12`\n" +
 	"\n" +
-	"BackupShow\x12!.quorate.api.v1.BackupShowRequest\x1a\x1f.quorate.api.v1.BackupPointInfo\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12`\n" +
+	"BackupShow\x12!.quorate.api.v1.BackupShowRequest\x1a\x1f.quorate.api.v1.BackupPointInfo\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12`\n" +
 	"\vBackupFetch\x12\".quorate.api.v1.BackupFetchRequest\x1a#.quorate.api.v1.BackupFetchResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12`\n" +
 	"\fBackupRemove\x12#.quorate.api.v1.BackupRemoveRequest\x1a\x1f.quorate.api.v1.BackupPointInfo\"\n" +
 	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12_\n" +
@@ -37894,11 +40056,10 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x82\xb5\x18\x06 \x01(\x01P\x010\x01\x12e\n" +
 	"\fBackupUnlock\x12#.quorate.api.v1.BackupUnlockRequest\x1a$.quorate.api.v1.BackupUnlockResponse\"\n" +
 	"\x82\xb5\x18\x06\x18\x01 \x01(\x01\x12g\n" +
-	"\fBackupAttach\x12#.quorate.api.v1.BackupAttachRequest\x1a$.quorate.api.v1.BackupAttachResponse\"\f\x82\xb5\x18\b\x18\x01 \x01(\x01P\x01\x12c\n" +
-	"\fBackupReport\x12#.quorate.api.v1.BackupReportRequest\x1a$.quorate.api.v1.BackupReportResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12i\n" +
-	"\x0fBackupReportSet\x12&.quorate.api.v1.BackupReportSetRequest\x1a$.quorate.api.v1.BackupReportResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12L\n" +
-	"\x06Events\x12\x1d.quorate.api.v1.EventsRequest\x1a\x15.quorate.api.v1.Event\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x010\x01\x12W\n" +
+	"\fBackupAttach\x12#.quorate.api.v1.BackupAttachRequest\x1a$.quorate.api.v1.BackupAttachResponse\"\f\x82\xb5\x18\b\x18\x01 \x01(\x01P\x01\x12g\n" +
+	"\fBackupReport\x12#.quorate.api.v1.BackupReportRequest\x1a$.quorate.api.v1.BackupReportResponse\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12i\n" +
+	"\x0fBackupReportSet\x12&.quorate.api.v1.BackupReportSetRequest\x1a$.quorate.api.v1.BackupReportResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12P\n" +
+	"\x06Events\x12\x1d.quorate.api.v1.EventsRequest\x1a\x15.quorate.api.v1.Event\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x010\x01\x12W\n" +
 	"\bEventAdd\x12\x1f.quorate.api.v1.EventAddRequest\x1a .quorate.api.v1.EventAddResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12\xac\x01\n" +
 	"\n" +
 	"LogCollect\x12!.quorate.api.v1.LogCollectRequest\x1a\x18.quorate.api.v1.LogPiece\"_\x82\xb5\x18[\x18\x01(\x012Uonly root on a node can collect the servers' logs: run `clusterctl log collect` there0\x01\x12]\n" +
@@ -37907,10 +40068,9 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x11VirtualNetworkSet\x12(.quorate.api.v1.VirtualNetworkSetRequest\x1a).quorate.api.v1.VirtualNetworkSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12{\n" +
 	"\x14VirtualNetworkRemove\x12+.quorate.api.v1.VirtualNetworkRemoveRequest\x1a,.quorate.api.v1.VirtualNetworkRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
 	"\n" +
-	"ClusterSet\x12!.quorate.api.v1.ClusterSetRequest\x1a\".quorate.api.v1.ClusterSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12_\n" +
+	"ClusterSet\x12!.quorate.api.v1.ClusterSetRequest\x1a\".quorate.api.v1.ClusterSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12c\n" +
 	"\n" +
-	"ClusterCpu\x12!.quorate.api.v1.ClusterCpuRequest\x1a\".quorate.api.v1.ClusterCpuResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12c\n" +
+	"ClusterCpu\x12!.quorate.api.v1.ClusterCpuRequest\x1a\".quorate.api.v1.ClusterCpuResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12c\n" +
 	"\rClusterCpuSet\x12$.quorate.api.v1.ClusterCpuSetRequest\x1a\".quorate.api.v1.ClusterCpuResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12i\n" +
 	"\x0eClusterUpgrade\x12%.quorate.api.v1.ClusterUpgradeRequest\x1a&.quorate.api.v1.ClusterUpgradeResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12\xd2\x01\n" +
 	"\rClusterBackup\x12$.quorate.api.v1.ClusterBackupRequest\x1a%.quorate.api.v1.ClusterBackupResponse\"t\x82\xb5\x18p(\x012la backup can contain passwords, so only root on a node can create one: run `clusterctl cluster backup` there\x12\xae\x01\n" +
@@ -37922,39 +40082,66 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\fConsoleLogin\x12#.quorate.api.v1.ConsoleLoginRequest\x1a$.quorate.api.v1.ConsoleLoginResponse\"\n" +
 	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12\xc2\x01\n" +
 	"\rConsoleRedeem\x12$.quorate.api.v1.ConsoleRedeemRequest\x1a%.quorate.api.v1.ConsoleRedeemResponse\"d\x82\xb5\x18`\x18\x012\\codes are entered in the web console: run `clusterctl console login`, which says where it is\x12\xc6\x01\n" +
-	"\x0eConsoleSignOut\x12%.quorate.api.v1.ConsoleSignOutRequest\x1a&.quorate.api.v1.ConsoleSignOutResponse\"e\x82\xb5\x18a\x18\x012]sessions are ended in the web console: run `clusterctl console login`, which says where it is\x12]\n" +
+	"\x0eConsoleSignOut\x12%.quorate.api.v1.ConsoleSignOutRequest\x1a&.quorate.api.v1.ConsoleSignOutResponse\"e\x82\xb5\x18a\x18\x012]sessions are ended in the web console: run `clusterctl console login`, which says where it is\x12a\n" +
 	"\n" +
-	"ConfigList\x12!.quorate.api.v1.ConfigListRequest\x1a\".quorate.api.v1.ConfigListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12\xb4\x01\n" +
-	"\fConfigRevoke\x12#.quorate.api.v1.ConfigRevokeRequest\x1a$.quorate.api.v1.ConfigRevokeResponse\"Y\x82\xb5\x18U(\x012Qonly root on a node can revoke certificates: run `clusterctl config revoke` there\x12R\n" +
-	"\tTrustShow\x12 .quorate.api.v1.TrustShowRequest\x1a\x19.quorate.api.v1.TrustInfo\"\b\x82\xb5\x18\x04(\x01@\x01\x12\xa2\x01\n" +
-	"\vTrustRotate\x12\".quorate.api.v1.TrustRotateRequest\x1a\x18.quorate.api.v1.Progress\"S\x82\xb5\x18O(\x012Konly root on a node can replace the CA: run `clusterctl trust rotate` there0\x012\xca\x01\n" +
-	"\x10InventoryService\x12`\n" +
-	"\vVmInventory\x12\".quorate.api.v1.VmInventoryRequest\x1a#.quorate.api.v1.VmInventoryResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12T\n" +
-	"\aVmUsage\x12\x1e.quorate.api.v1.VmUsageRequest\x1a\x1f.quorate.api.v1.VmUsageResponse\"\b\x82\xb5\x18\x04(\x01@\x012\xdf\x03\n" +
+	"ConfigList\x12!.quorate.api.v1.ConfigListRequest\x1a\".quorate.api.v1.ConfigListResponse\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12\xb4\x01\n" +
+	"\fConfigRevoke\x12#.quorate.api.v1.ConfigRevokeRequest\x1a$.quorate.api.v1.ConfigRevokeResponse\"Y\x82\xb5\x18U(\x012Qonly root on a node can revoke certificates: run `clusterctl config revoke` there\x12V\n" +
+	"\tTrustShow\x12 .quorate.api.v1.TrustShowRequest\x1a\x19.quorate.api.v1.TrustInfo\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12\xa2\x01\n" +
+	"\vTrustRotate\x12\".quorate.api.v1.TrustRotateRequest\x1a\x18.quorate.api.v1.Progress\"S\x82\xb5\x18O(\x012Konly root on a node can replace the CA: run `clusterctl trust rotate` there0\x012\xd2\x01\n" +
+	"\x10InventoryService\x12d\n" +
+	"\vVmInventory\x12\".quorate.api.v1.VmInventoryRequest\x1a#.quorate.api.v1.VmInventoryResponse\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12X\n" +
+	"\aVmUsage\x12\x1e.quorate.api.v1.VmUsageRequest\x1a\x1f.quorate.api.v1.VmUsageResponse\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x012\xe7\x03\n" +
 	"\rUploadService\x12P\n" +
-	"\vUploadBegin\x12\x1b.quorate.api.v1.MediumStart\x1a\x1a.quorate.api.v1.UploadInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
-	"\vUploadWrite\x12\".quorate.api.v1.UploadWriteRequest\x1a\x1a.quorate.api.v1.UploadInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12_\n" +
-	"\fUploadFinish\x12#.quorate.api.v1.UploadFinishRequest\x1a .quorate.api.v1.MediaAddResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
+	"\vUploadBegin\x12\x1b.quorate.api.v1.MediumStart\x1a\x1a.quorate.api.v1.UploadInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12[\n" +
+	"\vUploadWrite\x12\".quorate.api.v1.UploadWriteRequest\x1a\x1a.quorate.api.v1.UploadInfo\"\f\x82\xb5\x18\x04 \x01(\x01\xf0\xb6\x18\x02\x12_\n" +
+	"\fUploadFinish\x12#.quorate.api.v1.UploadFinishRequest\x1a .quorate.api.v1.MediaAddResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12a\n" +
 	"\n" +
-	"UploadList\x12!.quorate.api.v1.UploadListRequest\x1a\".quorate.api.v1.UploadListResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12c\n" +
-	"\fUploadCancel\x12#.quorate.api.v1.UploadCancelRequest\x1a$.quorate.api.v1.UploadCancelResponse\"\b\x82\xb5\x18\x04 \x01(\x012\xa7\x02\n" +
-	"\x0eRemovalService\x12Z\n" +
-	"\tNeedsShow\x12 .quorate.api.v1.NeedsShowRequest\x1a!.quorate.api.v1.NeedsShowResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12]\n" +
+	"UploadList\x12!.quorate.api.v1.UploadListRequest\x1a\".quorate.api.v1.UploadListResponse\"\f\x82\xb5\x18\x04 \x01(\x01\xf0\xb6\x18\x01\x12c\n" +
+	"\fUploadCancel\x12#.quorate.api.v1.UploadCancelRequest\x1a$.quorate.api.v1.UploadCancelResponse\"\b\x82\xb5\x18\x04 \x01(\x012\xbb\x06\n" +
+	"\x0eRemovalService\x12^\n" +
+	"\tNeedsShow\x12 .quorate.api.v1.NeedsShowRequest\x1a!.quorate.api.v1.NeedsShowResponse\"\f\x82\xb5\x18\x04(\x01@\x01\xf0\xb6\x18\x01\x12]\n" +
 	"\n" +
-	"DiskRemove\x12!.quorate.api.v1.DiskRemoveRequest\x1a\".quorate.api.v1.DiskRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Z\n" +
-	"\tSanLogout\x12 .quorate.api.v1.SanLogoutRequest\x1a!.quorate.api.v1.SanLogoutResponse\"\b\x82\xb5\x18\x04 \x01(\x012\xf4\x01\n" +
+	"DiskRemove\x12!.quorate.api.v1.DiskRemoveRequest\x1a\".quorate.api.v1.DiskRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12\\\n" +
+	"\tSanLogout\x12 .quorate.api.v1.SanLogoutRequest\x1a!.quorate.api.v1.SanLogoutResponse\"\n" +
+	"\x82\xb5\x18\x06\x18\x01 \x01(\x01\x12\\\n" +
+	"\n" +
+	"VmDiskMove\x12!.quorate.api.v1.VmDiskMoveRequest\x1a\x1d.quorate.api.v1.StorageUpdate\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x010\x01\x12Z\n" +
+	"\bCsvDrain\x12\x1f.quorate.api.v1.CsvDrainRequest\x1a!.quorate.api.v1.VolumeDrainUpdate\"\b\x82\xb5\x18\x04 \x01(\x010\x01\x12Z\n" +
+	"\bPeerMove\x12\x1f.quorate.api.v1.PeerMoveRequest\x1a!.quorate.api.v1.VolumeDrainUpdate\"\b\x82\xb5\x18\x04 \x01(\x010\x01\x12\x82\x01\n" +
+	"\tVmUseCopy\x12 .quorate.api.v1.VmUseCopyRequest\x1a!.quorate.api.v1.VmUseCopyResponse\"0\x82\xb5\x18,\x18\x012(nodes call it for `clusterctl csv drain`\x12q\n" +
+	"\x10CheckpointRename\x12'.quorate.api.v1.CheckpointRenameRequest\x1a(.quorate.api.v1.CheckpointRenameResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x012\xf4\x01\n" +
 	"\rHealthService\x12f\n" +
 	"\x12ProblemAcknowledge\x12).quorate.api.v1.ProblemAcknowledgeRequest\x1a\x1b.quorate.api.v1.ProblemInfo\"\b\x82\xb5\x18\x04(\x01H\x01\x12{\n" +
-	"\x14ProblemUnacknowledge\x12+.quorate.api.v1.ProblemUnacknowledgeRequest\x1a,.quorate.api.v1.ProblemUnacknowledgeResponse\"\b\x82\xb5\x18\x04(\x01H\x012\xa0\x02\n" +
-	"\fQuotaService\x12\\\n" +
-	"\tQuotaList\x12 .quorate.api.v1.QuotaListRequest\x1a!.quorate.api.v1.QuotaListResponse\"\n" +
-	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12P\n" +
+	"\x14ProblemUnacknowledge\x12+.quorate.api.v1.ProblemUnacknowledgeRequest\x1a,.quorate.api.v1.ProblemUnacknowledgeResponse\"\b\x82\xb5\x18\x04(\x01H\x012\x97\x05\n" +
+	"\rRecordService\x12b\n" +
+	"\fRecordSearch\x12#.quorate.api.v1.RecordSearchRequest\x1a\x1b.quorate.api.v1.RecordEntry\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x010\x01\x12[\n" +
+	"\n" +
+	"RecordShow\x12!.quorate.api.v1.RecordShowRequest\x1a\x1a.quorate.api.v1.RecordInfo\"\x0e\x82\xb5\x18\x06\x18\x01(\x01@\x01\xf0\xb6\x18\x01\x12S\n" +
+	"\tRecordSet\x12 .quorate.api.v1.RecordSetRequest\x1a\x1a.quorate.api.v1.RecordInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12S\n" +
+	"\tSyslogSet\x12 .quorate.api.v1.SyslogSetRequest\x1a\x1a.quorate.api.v1.SyslogInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12_\n" +
+	"\n" +
+	"SyslogTest\x12!.quorate.api.v1.SyslogTestRequest\x1a\".quorate.api.v1.SyslogTestResponse\"\n" +
+	"\x82\xb5\x18\x06\x18\x01(\x01H\x01\x12Y\n" +
+	"\fSyslogRemove\x12#.quorate.api.v1.SyslogRemoveRequest\x1a\x1a.quorate.api.v1.SyslogInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12_\n" +
+	"\n" +
+	"RecordCopy\x12!.quorate.api.v1.RecordCopyRequest\x1a\".quorate.api.v1.RecordCopyResponse\"\n" +
+	"\x82\xb5\x18\x02\x18\x01\xf0\xb6\x18\x012\x8d\x01\n" +
+	"\x0fFailoverService\x12z\n" +
+	"\x14ReplicaFailoverCheck\x12&.quorate.api.v1.ReplicaFailoverRequest\x1a,.quorate.api.v1.ReplicaFailoverCheckResponse\"\f\x82\xb5\x18\x04 \x01(\x01\xf0\xb6\x18\x012v\n" +
+	"\x13NotificationService\x12_\n" +
+	"\x0fNotifyTargetSet\x12&.quorate.api.v1.NotifyTargetSetRequest\x1a\x1a.quorate.api.v1.NotifyInfo\"\b\x82\xb5\x18\x04 \x01(\x012\xa4\x02\n" +
+	"\fQuotaService\x12`\n" +
+	"\tQuotaList\x12 .quorate.api.v1.QuotaListRequest\x1a!.quorate.api.v1.QuotaListResponse\"\x0e\x82\xb5\x18\x06(\x01@\x01P\x01\xf0\xb6\x18\x01\x12P\n" +
 	"\bQuotaSet\x12\x1f.quorate.api.v1.QuotaSetRequest\x1a\x19.quorate.api.v1.QuotaInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12`\n" +
 	"\vQuotaRemove\x12\".quorate.api.v1.QuotaRemoveRequest\x1a#.quorate.api.v1.QuotaRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01:5\n" +
 	"\x04json\x12\x1f.google.protobuf.MessageOptions\x18چ\x03 \x01(\tR\x04json:B\n" +
 	"\vjson_detail\x12\x1f.google.protobuf.MessageOptions\x18ۆ\x03 \x01(\tR\n" +
 	"jsonDetail:D\n" +
-	"\fjson_machine\x12\x1f.google.protobuf.MessageOptions\x18܆\x03 \x01(\tR\vjsonMachineB\x1bZ\x19quorate/cluster/api/apipbb\x06proto3"
+	"\fjson_machine\x12\x1f.google.protobuf.MessageOptions\x18܆\x03 \x01(\tR\vjsonMachine:P\n" +
+	"\x06effect\x12\x1e.google.protobuf.MethodOptions\x18\xee\x86\x03 \x01(\x0e2\x16.quorate.api.v1.EffectR\x06effect:8\n" +
+	"\adry_run\x12\x1d.google.protobuf.FieldOptions\x18\xef\x86\x03 \x01(\bR\x06dryRunB\x1bZ\x19quorate/cluster/api/apipbb\x06proto3"
 
 var (
 	file_cluster_api_apipb_api_proto_rawDescOnce sync.Once
@@ -37968,1291 +40155,1365 @@ func file_cluster_api_apipb_api_proto_rawDescGZIP() []byte {
 	return file_cluster_api_apipb_api_proto_rawDescData
 }
 
-var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 532)
+var file_cluster_api_apipb_api_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 559)
 var file_cluster_api_apipb_api_proto_goTypes = []any{
-	(*ObjectInfo)(nil),                    // 0: quorate.api.v1.ObjectInfo
-	(*NeedsShowRequest)(nil),              // 1: quorate.api.v1.NeedsShowRequest
-	(*NeedsShowResponse)(nil),             // 2: quorate.api.v1.NeedsShowResponse
-	(*DiskRemoveRequest)(nil),             // 3: quorate.api.v1.DiskRemoveRequest
-	(*DiskRemoveResponse)(nil),            // 4: quorate.api.v1.DiskRemoveResponse
-	(*SanLogoutRequest)(nil),              // 5: quorate.api.v1.SanLogoutRequest
-	(*SanLogoutResponse)(nil),             // 6: quorate.api.v1.SanLogoutResponse
-	(*ProblemAcknowledgeRequest)(nil),     // 7: quorate.api.v1.ProblemAcknowledgeRequest
-	(*ProblemUnacknowledgeRequest)(nil),   // 8: quorate.api.v1.ProblemUnacknowledgeRequest
-	(*ProblemUnacknowledgeResponse)(nil),  // 9: quorate.api.v1.ProblemUnacknowledgeResponse
-	(*QuotaInfo)(nil),                     // 10: quorate.api.v1.QuotaInfo
-	(*QuotaListRequest)(nil),              // 11: quorate.api.v1.QuotaListRequest
-	(*QuotaListResponse)(nil),             // 12: quorate.api.v1.QuotaListResponse
-	(*QuotaSetRequest)(nil),               // 13: quorate.api.v1.QuotaSetRequest
-	(*QuotaRemoveRequest)(nil),            // 14: quorate.api.v1.QuotaRemoveRequest
-	(*QuotaRemoveResponse)(nil),           // 15: quorate.api.v1.QuotaRemoveResponse
-	(*QuorumLost)(nil),                    // 16: quorate.api.v1.QuorumLost
-	(*ChallengeRequest)(nil),              // 17: quorate.api.v1.ChallengeRequest
-	(*ChallengeResponse)(nil),             // 18: quorate.api.v1.ChallengeResponse
-	(*OpenRequest)(nil),                   // 19: quorate.api.v1.OpenRequest
-	(*OpenResponse)(nil),                  // 20: quorate.api.v1.OpenResponse
-	(*Address)(nil),                       // 21: quorate.api.v1.Address
-	(*DescribeRequest)(nil),               // 22: quorate.api.v1.DescribeRequest
-	(*NodeDescription)(nil),               // 23: quorate.api.v1.NodeDescription
-	(*FuseLimits)(nil),                    // 24: quorate.api.v1.FuseLimits
-	(*Bridges)(nil),                       // 25: quorate.api.v1.Bridges
-	(*Bridge)(nil),                        // 26: quorate.api.v1.Bridge
-	(*CpuModel)(nil),                      // 27: quorate.api.v1.CpuModel
-	(*EnrollRequest)(nil),                 // 28: quorate.api.v1.EnrollRequest
-	(*EnrollResponse)(nil),                // 29: quorate.api.v1.EnrollResponse
-	(*JoinRequest)(nil),                   // 30: quorate.api.v1.JoinRequest
-	(*Peer)(nil),                          // 31: quorate.api.v1.Peer
-	(*JoinResponse)(nil),                  // 32: quorate.api.v1.JoinResponse
-	(*Chap)(nil),                          // 33: quorate.api.v1.Chap
-	(*SanDiscoverRequest)(nil),            // 34: quorate.api.v1.SanDiscoverRequest
-	(*SanDiscoverResponse)(nil),           // 35: quorate.api.v1.SanDiscoverResponse
-	(*SanTarget)(nil),                     // 36: quorate.api.v1.SanTarget
-	(*Lun)(nil),                           // 37: quorate.api.v1.Lun
-	(*SanLoginRequest)(nil),               // 38: quorate.api.v1.SanLoginRequest
-	(*SanLoginResponse)(nil),              // 39: quorate.api.v1.SanLoginResponse
-	(*SanListRequest)(nil),                // 40: quorate.api.v1.SanListRequest
-	(*SanListResponse)(nil),               // 41: quorate.api.v1.SanListResponse
-	(*ProbeLunRequest)(nil),               // 42: quorate.api.v1.ProbeLunRequest
-	(*ProbeLunResponse)(nil),              // 43: quorate.api.v1.ProbeLunResponse
-	(*ProbeShareRequest)(nil),             // 44: quorate.api.v1.ProbeShareRequest
-	(*ProbeShareResponse)(nil),            // 45: quorate.api.v1.ProbeShareResponse
-	(*ProbeUnitRequest)(nil),              // 46: quorate.api.v1.ProbeUnitRequest
-	(*ProbeUnitResponse)(nil),             // 47: quorate.api.v1.ProbeUnitResponse
-	(*StandingRequest)(nil),               // 48: quorate.api.v1.StandingRequest
-	(*StandingResponse)(nil),              // 49: quorate.api.v1.StandingResponse
-	(*ReachRequest)(nil),                  // 50: quorate.api.v1.ReachRequest
-	(*ReachResponse)(nil),                 // 51: quorate.api.v1.ReachResponse
-	(*Reached)(nil),                       // 52: quorate.api.v1.Reached
-	(*SurveyRequest)(nil),                 // 53: quorate.api.v1.SurveyRequest
-	(*SurveyResponse)(nil),                // 54: quorate.api.v1.SurveyResponse
-	(*QemuBuild)(nil),                     // 55: quorate.api.v1.QemuBuild
-	(*SurveyedBridge)(nil),                // 56: quorate.api.v1.SurveyedBridge
-	(*ProbeVlansRequest)(nil),             // 57: quorate.api.v1.ProbeVlansRequest
-	(*ProbeVlansResponse)(nil),            // 58: quorate.api.v1.ProbeVlansResponse
-	(*ProbedInterface)(nil),               // 59: quorate.api.v1.ProbedInterface
-	(*ReceivedProbes)(nil),                // 60: quorate.api.v1.ReceivedProbes
-	(*TimeSource)(nil),                    // 61: quorate.api.v1.TimeSource
-	(*ResolvedHost)(nil),                  // 62: quorate.api.v1.ResolvedHost
-	(*Program)(nil),                       // 63: quorate.api.v1.Program
-	(*MigrationsRequest)(nil),             // 64: quorate.api.v1.MigrationsRequest
-	(*MigrationsResponse)(nil),            // 65: quorate.api.v1.MigrationsResponse
-	(*StorageProgressRequest)(nil),        // 66: quorate.api.v1.StorageProgressRequest
-	(*StorageProgressResponse)(nil),       // 67: quorate.api.v1.StorageProgressResponse
-	(*VmMoveStorageRequest)(nil),          // 68: quorate.api.v1.VmMoveStorageRequest
-	(*StorageUpdate)(nil),                 // 69: quorate.api.v1.StorageUpdate
-	(*Progress)(nil),                      // 70: quorate.api.v1.Progress
-	(*VersionRequest)(nil),                // 71: quorate.api.v1.VersionRequest
-	(*VersionResponse)(nil),               // 72: quorate.api.v1.VersionResponse
-	(*ValidateRequest)(nil),               // 73: quorate.api.v1.ValidateRequest
-	(*ValidateUpdate)(nil),                // 74: quorate.api.v1.ValidateUpdate
-	(*Check)(nil),                         // 75: quorate.api.v1.Check
-	(*Report)(nil),                        // 76: quorate.api.v1.Report
-	(*CreateRequest)(nil),                 // 77: quorate.api.v1.CreateRequest
-	(*NodeAddRequest)(nil),                // 78: quorate.api.v1.NodeAddRequest
-	(*NodeSetRequest)(nil),                // 79: quorate.api.v1.NodeSetRequest
-	(*ClassList)(nil),                     // 80: quorate.api.v1.ClassList
-	(*LoadRequest)(nil),                   // 81: quorate.api.v1.LoadRequest
-	(*LoadResponse)(nil),                  // 82: quorate.api.v1.LoadResponse
-	(*VmTraffic)(nil),                     // 83: quorate.api.v1.VmTraffic
-	(*VmUsageRequest)(nil),                // 84: quorate.api.v1.VmUsageRequest
-	(*VmUsageResponse)(nil),               // 85: quorate.api.v1.VmUsageResponse
-	(*VmUsageInfo)(nil),                   // 86: quorate.api.v1.VmUsageInfo
-	(*VmInventoryRequest)(nil),            // 87: quorate.api.v1.VmInventoryRequest
-	(*VmInventoryResponse)(nil),           // 88: quorate.api.v1.VmInventoryResponse
-	(*VmInventoryEntry)(nil),              // 89: quorate.api.v1.VmInventoryEntry
-	(*Use)(nil),                           // 90: quorate.api.v1.Use
-	(*UpdateRunRequest)(nil),              // 91: quorate.api.v1.UpdateRunRequest
-	(*UpdateShowRequest)(nil),             // 92: quorate.api.v1.UpdateShowRequest
-	(*UpdateCancelRequest)(nil),           // 93: quorate.api.v1.UpdateCancelRequest
-	(*UpdateInfo)(nil),                    // 94: quorate.api.v1.UpdateInfo
-	(*UpdateNodeInfo)(nil),                // 95: quorate.api.v1.UpdateNodeInfo
-	(*BalanceShowRequest)(nil),            // 96: quorate.api.v1.BalanceShowRequest
-	(*BalanceSetRequest)(nil),             // 97: quorate.api.v1.BalanceSetRequest
-	(*BalanceInfo)(nil),                   // 98: quorate.api.v1.BalanceInfo
-	(*NodeLoad)(nil),                      // 99: quorate.api.v1.NodeLoad
-	(*BalanceRunRequest)(nil),             // 100: quorate.api.v1.BalanceRunRequest
-	(*BalanceRunResponse)(nil),            // 101: quorate.api.v1.BalanceRunResponse
-	(*BalanceMove)(nil),                   // 102: quorate.api.v1.BalanceMove
-	(*BalanceTestRequest)(nil),            // 103: quorate.api.v1.BalanceTestRequest
-	(*BalanceTestResponse)(nil),           // 104: quorate.api.v1.BalanceTestResponse
-	(*NodeSetResponse)(nil),               // 105: quorate.api.v1.NodeSetResponse
-	(*NodeRemoveRequest)(nil),             // 106: quorate.api.v1.NodeRemoveRequest
-	(*NodeRemoveResponse)(nil),            // 107: quorate.api.v1.NodeRemoveResponse
-	(*NodeDrainRequest)(nil),              // 108: quorate.api.v1.NodeDrainRequest
-	(*NodeDrainResponse)(nil),             // 109: quorate.api.v1.NodeDrainResponse
-	(*DrainItem)(nil),                     // 110: quorate.api.v1.DrainItem
-	(*DrainInfo)(nil),                     // 111: quorate.api.v1.DrainInfo
-	(*NodeResumeRequest)(nil),             // 112: quorate.api.v1.NodeResumeRequest
-	(*NodeResumeResponse)(nil),            // 113: quorate.api.v1.NodeResumeResponse
-	(*FenceInfo)(nil),                     // 114: quorate.api.v1.FenceInfo
-	(*FenceListRequest)(nil),              // 115: quorate.api.v1.FenceListRequest
-	(*FenceListResponse)(nil),             // 116: quorate.api.v1.FenceListResponse
-	(*FenceSetRequest)(nil),               // 117: quorate.api.v1.FenceSetRequest
-	(*FenceTestRequest)(nil),              // 118: quorate.api.v1.FenceTestRequest
-	(*FenceTestResponse)(nil),             // 119: quorate.api.v1.FenceTestResponse
-	(*PowerState)(nil),                    // 120: quorate.api.v1.PowerState
-	(*NotifyInfo)(nil),                    // 121: quorate.api.v1.NotifyInfo
-	(*NotifyListRequest)(nil),             // 122: quorate.api.v1.NotifyListRequest
-	(*NotifyListResponse)(nil),            // 123: quorate.api.v1.NotifyListResponse
-	(*NotifyAddRequest)(nil),              // 124: quorate.api.v1.NotifyAddRequest
-	(*NotifyRemoveRequest)(nil),           // 125: quorate.api.v1.NotifyRemoveRequest
-	(*NotifyRemoveResponse)(nil),          // 126: quorate.api.v1.NotifyRemoveResponse
-	(*NotifyTestRequest)(nil),             // 127: quorate.api.v1.NotifyTestRequest
-	(*NotifyTestResponse)(nil),            // 128: quorate.api.v1.NotifyTestResponse
-	(*SentTest)(nil),                      // 129: quorate.api.v1.SentTest
-	(*SendTestRequest)(nil),               // 130: quorate.api.v1.SendTestRequest
-	(*SendTestResponse)(nil),              // 131: quorate.api.v1.SendTestResponse
-	(*BackupTargetInfo)(nil),              // 132: quorate.api.v1.BackupTargetInfo
-	(*BackupArchive)(nil),                 // 133: quorate.api.v1.BackupArchive
-	(*BackupTargetSettings)(nil),          // 134: quorate.api.v1.BackupTargetSettings
-	(*BackupTargetListRequest)(nil),       // 135: quorate.api.v1.BackupTargetListRequest
-	(*BackupTargetListResponse)(nil),      // 136: quorate.api.v1.BackupTargetListResponse
-	(*BackupTargetAddRequest)(nil),        // 137: quorate.api.v1.BackupTargetAddRequest
-	(*BackupTargetSetRequest)(nil),        // 138: quorate.api.v1.BackupTargetSetRequest
-	(*BackupTargetRemoveRequest)(nil),     // 139: quorate.api.v1.BackupTargetRemoveRequest
-	(*BackupTargetRemoveResponse)(nil),    // 140: quorate.api.v1.BackupTargetRemoveResponse
-	(*BackupReachRequest)(nil),            // 141: quorate.api.v1.BackupReachRequest
-	(*BackupReachResponse)(nil),           // 142: quorate.api.v1.BackupReachResponse
-	(*BackupScheduleInfo)(nil),            // 143: quorate.api.v1.BackupScheduleInfo
-	(*BackupScheduleListRequest)(nil),     // 144: quorate.api.v1.BackupScheduleListRequest
-	(*BackupScheduleListResponse)(nil),    // 145: quorate.api.v1.BackupScheduleListResponse
-	(*BackupScheduleSetRequest)(nil),      // 146: quorate.api.v1.BackupScheduleSetRequest
-	(*BackupReportRequest)(nil),           // 147: quorate.api.v1.BackupReportRequest
-	(*BackupReportSetRequest)(nil),        // 148: quorate.api.v1.BackupReportSetRequest
-	(*BackupReportResponse)(nil),          // 149: quorate.api.v1.BackupReportResponse
-	(*BackupScheduleRemoveRequest)(nil),   // 150: quorate.api.v1.BackupScheduleRemoveRequest
-	(*BackupScheduleRemoveResponse)(nil),  // 151: quorate.api.v1.BackupScheduleRemoveResponse
-	(*BackupStanding)(nil),                // 152: quorate.api.v1.BackupStanding
-	(*BackupStatusRequest)(nil),           // 153: quorate.api.v1.BackupStatusRequest
-	(*BackupStatusResponse)(nil),          // 154: quorate.api.v1.BackupStatusResponse
-	(*BackupJobInfo)(nil),                 // 155: quorate.api.v1.BackupJobInfo
-	(*TaskListRequest)(nil),               // 156: quorate.api.v1.TaskListRequest
-	(*TaskListResponse)(nil),              // 157: quorate.api.v1.TaskListResponse
-	(*TaskRequest)(nil),                   // 158: quorate.api.v1.TaskRequest
-	(*TaskInfo)(nil),                      // 159: quorate.api.v1.TaskInfo
-	(*BackupRunRequest)(nil),              // 160: quorate.api.v1.BackupRunRequest
-	(*BackupJobsRequest)(nil),             // 161: quorate.api.v1.BackupJobsRequest
-	(*BackupJobsResponse)(nil),            // 162: quorate.api.v1.BackupJobsResponse
-	(*BackupCancelRequest)(nil),           // 163: quorate.api.v1.BackupCancelRequest
-	(*BackupCancelResponse)(nil),          // 164: quorate.api.v1.BackupCancelResponse
-	(*BackupProgressRequest)(nil),         // 165: quorate.api.v1.BackupProgressRequest
-	(*BackupProgressResponse)(nil),        // 166: quorate.api.v1.BackupProgressResponse
-	(*BackupPointInfo)(nil),               // 167: quorate.api.v1.BackupPointInfo
-	(*BackupDiskInfo)(nil),                // 168: quorate.api.v1.BackupDiskInfo
-	(*BackupListRequest)(nil),             // 169: quorate.api.v1.BackupListRequest
-	(*BackupListResponse)(nil),            // 170: quorate.api.v1.BackupListResponse
-	(*BackupChoice)(nil),                  // 171: quorate.api.v1.BackupChoice
-	(*BackupShowRequest)(nil),             // 172: quorate.api.v1.BackupShowRequest
-	(*BackupFetchRequest)(nil),            // 173: quorate.api.v1.BackupFetchRequest
-	(*BackupFetchResponse)(nil),           // 174: quorate.api.v1.BackupFetchResponse
-	(*BackupRemoveRequest)(nil),           // 175: quorate.api.v1.BackupRemoveRequest
-	(*BackupVerifyRequest)(nil),           // 176: quorate.api.v1.BackupVerifyRequest
-	(*BackupRestoreRequest)(nil),          // 177: quorate.api.v1.BackupRestoreRequest
-	(*BackupAttachRequest)(nil),           // 178: quorate.api.v1.BackupAttachRequest
-	(*BackupAttachResponse)(nil),          // 179: quorate.api.v1.BackupAttachResponse
-	(*ImportReadRequest)(nil),             // 180: quorate.api.v1.ImportReadRequest
-	(*ImportReadResponse)(nil),            // 181: quorate.api.v1.ImportReadResponse
-	(*EarlyStart)(nil),                    // 182: quorate.api.v1.EarlyStart
-	(*BackupUnlockRequest)(nil),           // 183: quorate.api.v1.BackupUnlockRequest
-	(*BackupUnlockResponse)(nil),          // 184: quorate.api.v1.BackupUnlockResponse
-	(*BackupUpdate)(nil),                  // 185: quorate.api.v1.BackupUpdate
-	(*FenceNowRequest)(nil),               // 186: quorate.api.v1.FenceNowRequest
-	(*FenceNowResponse)(nil),              // 187: quorate.api.v1.FenceNowResponse
-	(*TestPowerRequest)(nil),              // 188: quorate.api.v1.TestPowerRequest
-	(*TestPowerResponse)(nil),             // 189: quorate.api.v1.TestPowerResponse
-	(*QuarantineClearRequest)(nil),        // 190: quorate.api.v1.QuarantineClearRequest
-	(*QuarantineClearResponse)(nil),       // 191: quorate.api.v1.QuarantineClearResponse
-	(*ShutdownRequest)(nil),               // 192: quorate.api.v1.ShutdownRequest
-	(*ShutdownResponse)(nil),              // 193: quorate.api.v1.ShutdownResponse
-	(*ShutdownCancelRequest)(nil),         // 194: quorate.api.v1.ShutdownCancelRequest
-	(*ShutdownCancelResponse)(nil),        // 195: quorate.api.v1.ShutdownCancelResponse
-	(*ShutdownInfo)(nil),                  // 196: quorate.api.v1.ShutdownInfo
-	(*ShutdownPlanRequest)(nil),           // 197: quorate.api.v1.ShutdownPlanRequest
-	(*ShutdownPlanResponse)(nil),          // 198: quorate.api.v1.ShutdownPlanResponse
-	(*ShutdownWave)(nil),                  // 199: quorate.api.v1.ShutdownWave
-	(*DisarmRequest)(nil),                 // 200: quorate.api.v1.DisarmRequest
-	(*DisarmResponse)(nil),                // 201: quorate.api.v1.DisarmResponse
-	(*DisarmInfo)(nil),                    // 202: quorate.api.v1.DisarmInfo
-	(*ArmRequest)(nil),                    // 203: quorate.api.v1.ArmRequest
-	(*ArmResponse)(nil),                   // 204: quorate.api.v1.ArmResponse
-	(*StatusRequest)(nil),                 // 205: quorate.api.v1.StatusRequest
-	(*StatusResponse)(nil),                // 206: quorate.api.v1.StatusResponse
-	(*PromiseInfo)(nil),                   // 207: quorate.api.v1.PromiseInfo
-	(*NoticeInfo)(nil),                    // 208: quorate.api.v1.NoticeInfo
-	(*FindingInfo)(nil),                   // 209: quorate.api.v1.FindingInfo
-	(*AcknowledgementInfo)(nil),           // 210: quorate.api.v1.AcknowledgementInfo
-	(*SanPathInfo)(nil),                   // 211: quorate.api.v1.SanPathInfo
-	(*ProblemInfo)(nil),                   // 212: quorate.api.v1.ProblemInfo
-	(*GroupSetRequest)(nil),               // 213: quorate.api.v1.GroupSetRequest
-	(*GroupNames)(nil),                    // 214: quorate.api.v1.GroupNames
-	(*NodeNames)(nil),                     // 215: quorate.api.v1.NodeNames
-	(*GroupSetResponse)(nil),              // 216: quorate.api.v1.GroupSetResponse
-	(*RuleSetRequest)(nil),                // 217: quorate.api.v1.RuleSetRequest
-	(*RuleSetResponse)(nil),               // 218: quorate.api.v1.RuleSetResponse
-	(*RuleRemoveRequest)(nil),             // 219: quorate.api.v1.RuleRemoveRequest
-	(*RuleRemoveResponse)(nil),            // 220: quorate.api.v1.RuleRemoveResponse
-	(*ExplainRequest)(nil),                // 221: quorate.api.v1.ExplainRequest
-	(*ExplainResponse)(nil),               // 222: quorate.api.v1.ExplainResponse
-	(*NodeVerdict)(nil),                   // 223: quorate.api.v1.NodeVerdict
-	(*PlanRequest)(nil),                   // 224: quorate.api.v1.PlanRequest
-	(*PlanResponse)(nil),                  // 225: quorate.api.v1.PlanResponse
-	(*PlanItem)(nil),                      // 226: quorate.api.v1.PlanItem
-	(*VirtualNetworkInfo)(nil),            // 227: quorate.api.v1.VirtualNetworkInfo
-	(*VirtualNetworkNode)(nil),            // 228: quorate.api.v1.VirtualNetworkNode
-	(*VirtualNetworkSetRequest)(nil),      // 229: quorate.api.v1.VirtualNetworkSetRequest
-	(*VirtualNetworkSetResponse)(nil),     // 230: quorate.api.v1.VirtualNetworkSetResponse
-	(*VirtualNetworkRemoveRequest)(nil),   // 231: quorate.api.v1.VirtualNetworkRemoveRequest
-	(*VirtualNetworkRemoveResponse)(nil),  // 232: quorate.api.v1.VirtualNetworkRemoveResponse
-	(*NetworkInfo)(nil),                   // 233: quorate.api.v1.NetworkInfo
-	(*NetworkAddress)(nil),                // 234: quorate.api.v1.NetworkAddress
-	(*ClusterSetRequest)(nil),             // 235: quorate.api.v1.ClusterSetRequest
-	(*ClusterSetResponse)(nil),            // 236: quorate.api.v1.ClusterSetResponse
-	(*ClusterCpuRequest)(nil),             // 237: quorate.api.v1.ClusterCpuRequest
-	(*ClusterCpuSetRequest)(nil),          // 238: quorate.api.v1.ClusterCpuSetRequest
-	(*ClusterCpuResponse)(nil),            // 239: quorate.api.v1.ClusterCpuResponse
-	(*CpuNode)(nil),                       // 240: quorate.api.v1.CpuNode
-	(*CpuMachine)(nil),                    // 241: quorate.api.v1.CpuMachine
-	(*ClusterUpgradeRequest)(nil),         // 242: quorate.api.v1.ClusterUpgradeRequest
-	(*ClusterUpgradeResponse)(nil),        // 243: quorate.api.v1.ClusterUpgradeResponse
-	(*ClusterBackupRequest)(nil),          // 244: quorate.api.v1.ClusterBackupRequest
-	(*ClusterBackupResponse)(nil),         // 245: quorate.api.v1.ClusterBackupResponse
-	(*ClusterRestoreRequest)(nil),         // 246: quorate.api.v1.ClusterRestoreRequest
-	(*ClusterDestroyRequest)(nil),         // 247: quorate.api.v1.ClusterDestroyRequest
-	(*ConfigExportRequest)(nil),           // 248: quorate.api.v1.ConfigExportRequest
-	(*ConfigExportResponse)(nil),          // 249: quorate.api.v1.ConfigExportResponse
-	(*UserAddRequest)(nil),                // 250: quorate.api.v1.UserAddRequest
-	(*UserRenewRequest)(nil),              // 251: quorate.api.v1.UserRenewRequest
-	(*UserRenewResponse)(nil),             // 252: quorate.api.v1.UserRenewResponse
-	(*GrantInfo)(nil),                     // 253: quorate.api.v1.GrantInfo
-	(*AccountInfo)(nil),                   // 254: quorate.api.v1.AccountInfo
-	(*AccountListRequest)(nil),            // 255: quorate.api.v1.AccountListRequest
-	(*AccountListResponse)(nil),           // 256: quorate.api.v1.AccountListResponse
-	(*AccountAddRequest)(nil),             // 257: quorate.api.v1.AccountAddRequest
-	(*AccountSetRequest)(nil),             // 258: quorate.api.v1.AccountSetRequest
-	(*AccountRemoveRequest)(nil),          // 259: quorate.api.v1.AccountRemoveRequest
-	(*AccountRemoveResponse)(nil),         // 260: quorate.api.v1.AccountRemoveResponse
-	(*OwnAccountRequest)(nil),             // 261: quorate.api.v1.OwnAccountRequest
-	(*OwnAccountResponse)(nil),            // 262: quorate.api.v1.OwnAccountResponse
-	(*OwnPasswordSetRequest)(nil),         // 263: quorate.api.v1.OwnPasswordSetRequest
-	(*OwnPasswordSetResponse)(nil),        // 264: quorate.api.v1.OwnPasswordSetResponse
-	(*OwnSecondFactorSetRequest)(nil),     // 265: quorate.api.v1.OwnSecondFactorSetRequest
-	(*OwnSecondFactorSetResponse)(nil),    // 266: quorate.api.v1.OwnSecondFactorSetResponse
-	(*LoginRequest)(nil),                  // 267: quorate.api.v1.LoginRequest
-	(*LoginResponse)(nil),                 // 268: quorate.api.v1.LoginResponse
-	(*DirectoryInfo)(nil),                 // 269: quorate.api.v1.DirectoryInfo
-	(*DirectoryGroupInfo)(nil),            // 270: quorate.api.v1.DirectoryGroupInfo
-	(*DirectoryListRequest)(nil),          // 271: quorate.api.v1.DirectoryListRequest
-	(*DirectoryListResponse)(nil),         // 272: quorate.api.v1.DirectoryListResponse
-	(*DirectorySetRequest)(nil),           // 273: quorate.api.v1.DirectorySetRequest
-	(*DirectoryRemoveRequest)(nil),        // 274: quorate.api.v1.DirectoryRemoveRequest
-	(*DirectoryRemoveResponse)(nil),       // 275: quorate.api.v1.DirectoryRemoveResponse
-	(*DirectoryGrantRequest)(nil),         // 276: quorate.api.v1.DirectoryGrantRequest
-	(*DirectoryLookupRequest)(nil),        // 277: quorate.api.v1.DirectoryLookupRequest
-	(*DirectoryLookupResponse)(nil),       // 278: quorate.api.v1.DirectoryLookupResponse
-	(*DirectoryCheckRequest)(nil),         // 279: quorate.api.v1.DirectoryCheckRequest
-	(*DirectoryCheckResponse)(nil),        // 280: quorate.api.v1.DirectoryCheckResponse
-	(*DirectoryCheckResult)(nil),          // 281: quorate.api.v1.DirectoryCheckResult
-	(*SignInPolicyShowRequest)(nil),       // 282: quorate.api.v1.SignInPolicyShowRequest
-	(*SignInPolicySetRequest)(nil),        // 283: quorate.api.v1.SignInPolicySetRequest
-	(*SignInPolicyInfo)(nil),              // 284: quorate.api.v1.SignInPolicyInfo
-	(*SessionListRequest)(nil),            // 285: quorate.api.v1.SessionListRequest
-	(*SessionListResponse)(nil),           // 286: quorate.api.v1.SessionListResponse
-	(*SessionInfo)(nil),                   // 287: quorate.api.v1.SessionInfo
-	(*SessionEndRequest)(nil),             // 288: quorate.api.v1.SessionEndRequest
-	(*SignInReportRequest)(nil),           // 289: quorate.api.v1.SignInReportRequest
-	(*SignInReportResponse)(nil),          // 290: quorate.api.v1.SignInReportResponse
-	(*ConsoleLoginRequest)(nil),           // 291: quorate.api.v1.ConsoleLoginRequest
-	(*ConsoleLoginResponse)(nil),          // 292: quorate.api.v1.ConsoleLoginResponse
-	(*ConsoleRedeemRequest)(nil),          // 293: quorate.api.v1.ConsoleRedeemRequest
-	(*ConsoleRedeemResponse)(nil),         // 294: quorate.api.v1.ConsoleRedeemResponse
-	(*ConsoleSignOutRequest)(nil),         // 295: quorate.api.v1.ConsoleSignOutRequest
-	(*ConsoleSignOutResponse)(nil),        // 296: quorate.api.v1.ConsoleSignOutResponse
-	(*ConfigListRequest)(nil),             // 297: quorate.api.v1.ConfigListRequest
-	(*ConfigListResponse)(nil),            // 298: quorate.api.v1.ConfigListResponse
-	(*AdministratorInfo)(nil),             // 299: quorate.api.v1.AdministratorInfo
-	(*ConfigRevokeRequest)(nil),           // 300: quorate.api.v1.ConfigRevokeRequest
-	(*ConfigRevokeResponse)(nil),          // 301: quorate.api.v1.ConfigRevokeResponse
-	(*CertifyRequest)(nil),                // 302: quorate.api.v1.CertifyRequest
-	(*CertifyResponse)(nil),               // 303: quorate.api.v1.CertifyResponse
-	(*SecretRequest)(nil),                 // 304: quorate.api.v1.SecretRequest
-	(*SecretResponse)(nil),                // 305: quorate.api.v1.SecretResponse
-	(*TrustShowRequest)(nil),              // 306: quorate.api.v1.TrustShowRequest
-	(*TrustInfo)(nil),                     // 307: quorate.api.v1.TrustInfo
-	(*AuthorityInfo)(nil),                 // 308: quorate.api.v1.AuthorityInfo
-	(*TrustNode)(nil),                     // 309: quorate.api.v1.TrustNode
-	(*TrustRotateRequest)(nil),            // 310: quorate.api.v1.TrustRotateRequest
-	(*NetworkSetRequest)(nil),             // 311: quorate.api.v1.NetworkSetRequest
-	(*NetworkSetResponse)(nil),            // 312: quorate.api.v1.NetworkSetResponse
-	(*ClusterInfo)(nil),                   // 313: quorate.api.v1.ClusterInfo
-	(*QuorumInfo)(nil),                    // 314: quorate.api.v1.QuorumInfo
-	(*Vote)(nil),                          // 315: quorate.api.v1.Vote
-	(*Witness)(nil),                       // 316: quorate.api.v1.Witness
-	(*NodeInfo)(nil),                      // 317: quorate.api.v1.NodeInfo
-	(*WatchdogInfo)(nil),                  // 318: quorate.api.v1.WatchdogInfo
-	(*DiskInfo)(nil),                      // 319: quorate.api.v1.DiskInfo
-	(*VolumeInfo)(nil),                    // 320: quorate.api.v1.VolumeInfo
-	(*VolumeUnmapInfo)(nil),               // 321: quorate.api.v1.VolumeUnmapInfo
-	(*VolumeOnNode)(nil),                  // 322: quorate.api.v1.VolumeOnNode
-	(*PauseCount)(nil),                    // 323: quorate.api.v1.PauseCount
-	(*GroupInfo)(nil),                     // 324: quorate.api.v1.GroupInfo
-	(*WatchInfo)(nil),                     // 325: quorate.api.v1.WatchInfo
-	(*WatchItem)(nil),                     // 326: quorate.api.v1.WatchItem
-	(*ResourceInfo)(nil),                  // 327: quorate.api.v1.ResourceInfo
-	(*GroupCreateRequest)(nil),            // 328: quorate.api.v1.GroupCreateRequest
-	(*GroupCreateResponse)(nil),           // 329: quorate.api.v1.GroupCreateResponse
-	(*GroupMoveRequest)(nil),              // 330: quorate.api.v1.GroupMoveRequest
-	(*GroupMoveResponse)(nil),             // 331: quorate.api.v1.GroupMoveResponse
-	(*ResourceSetRequest)(nil),            // 332: quorate.api.v1.ResourceSetRequest
-	(*Needs)(nil),                         // 333: quorate.api.v1.Needs
-	(*ResourceSetResponse)(nil),           // 334: quorate.api.v1.ResourceSetResponse
-	(*ResourceRemoveRequest)(nil),         // 335: quorate.api.v1.ResourceRemoveRequest
-	(*ResourceRemoveResponse)(nil),        // 336: quorate.api.v1.ResourceRemoveResponse
-	(*PolicyInfo)(nil),                    // 337: quorate.api.v1.PolicyInfo
-	(*PlacementSetRequest)(nil),           // 338: quorate.api.v1.PlacementSetRequest
-	(*PlacementShowRequest)(nil),          // 339: quorate.api.v1.PlacementShowRequest
-	(*PlacementInfo)(nil),                 // 340: quorate.api.v1.PlacementInfo
-	(*RoomInfo)(nil),                      // 341: quorate.api.v1.RoomInfo
-	(*ShortageInfo)(nil),                  // 342: quorate.api.v1.ShortageInfo
-	(*FailoverListRequest)(nil),           // 343: quorate.api.v1.FailoverListRequest
-	(*FailoverListResponse)(nil),          // 344: quorate.api.v1.FailoverListResponse
-	(*FailoverInfo)(nil),                  // 345: quorate.api.v1.FailoverInfo
-	(*FailoverProofInfo)(nil),             // 346: quorate.api.v1.FailoverProofInfo
-	(*FailoverGroupInfo)(nil),             // 347: quorate.api.v1.FailoverGroupInfo
-	(*FailoverPartInfo)(nil),              // 348: quorate.api.v1.FailoverPartInfo
-	(*RuleInfo)(nil),                      // 349: quorate.api.v1.RuleInfo
-	(*Profile)(nil),                       // 350: quorate.api.v1.Profile
-	(*QuorumSetRequest)(nil),              // 351: quorate.api.v1.QuorumSetRequest
-	(*QuorumForceRequest)(nil),            // 352: quorate.api.v1.QuorumForceRequest
-	(*QuorumForceResponse)(nil),           // 353: quorate.api.v1.QuorumForceResponse
-	(*QuorumSetResponse)(nil),             // 354: quorate.api.v1.QuorumSetResponse
-	(*DiskAddRequest)(nil),                // 355: quorate.api.v1.DiskAddRequest
-	(*DiskAddResponse)(nil),               // 356: quorate.api.v1.DiskAddResponse
-	(*CsvEnableRequest)(nil),              // 357: quorate.api.v1.CsvEnableRequest
-	(*CsvEnableResponse)(nil),             // 358: quorate.api.v1.CsvEnableResponse
-	(*CsvAddRequest)(nil),                 // 359: quorate.api.v1.CsvAddRequest
-	(*CsvAddResponse)(nil),                // 360: quorate.api.v1.CsvAddResponse
-	(*CsvCheckRequest)(nil),               // 361: quorate.api.v1.CsvCheckRequest
-	(*CsvCheckResponse)(nil),              // 362: quorate.api.v1.CsvCheckResponse
-	(*VolumeFinding)(nil),                 // 363: quorate.api.v1.VolumeFinding
-	(*CsvMaintenanceRequest)(nil),         // 364: quorate.api.v1.CsvMaintenanceRequest
-	(*CsvMaintenanceResponse)(nil),        // 365: quorate.api.v1.CsvMaintenanceResponse
-	(*CsvSetRequest)(nil),                 // 366: quorate.api.v1.CsvSetRequest
-	(*CsvSetResponse)(nil),                // 367: quorate.api.v1.CsvSetResponse
-	(*CsvUnmapRequest)(nil),               // 368: quorate.api.v1.CsvUnmapRequest
-	(*CsvUnmapResponse)(nil),              // 369: quorate.api.v1.CsvUnmapResponse
-	(*TestUnmapRequest)(nil),              // 370: quorate.api.v1.TestUnmapRequest
-	(*TestUnmapResponse)(nil),             // 371: quorate.api.v1.TestUnmapResponse
-	(*CsvRemoveRequest)(nil),              // 372: quorate.api.v1.CsvRemoveRequest
-	(*CsvRemoveResponse)(nil),             // 373: quorate.api.v1.CsvRemoveResponse
-	(*AnswerDirectoryRequest)(nil),        // 374: quorate.api.v1.AnswerDirectoryRequest
-	(*AnswerDirectoryResponse)(nil),       // 375: quorate.api.v1.AnswerDirectoryResponse
-	(*GrowVolumeRequest)(nil),             // 376: quorate.api.v1.GrowVolumeRequest
-	(*GrowVolumeResponse)(nil),            // 377: quorate.api.v1.GrowVolumeResponse
-	(*CsvTrafficRequest)(nil),             // 378: quorate.api.v1.CsvTrafficRequest
-	(*CsvTrafficResponse)(nil),            // 379: quorate.api.v1.CsvTrafficResponse
-	(*VolumeTraffic)(nil),                 // 380: quorate.api.v1.VolumeTraffic
-	(*CsvGrowRequest)(nil),                // 381: quorate.api.v1.CsvGrowRequest
-	(*CsvGrowResponse)(nil),               // 382: quorate.api.v1.CsvGrowResponse
-	(*CsvMoveRequest)(nil),                // 383: quorate.api.v1.CsvMoveRequest
-	(*CsvMoveResponse)(nil),               // 384: quorate.api.v1.CsvMoveResponse
-	(*VmCreateRequest)(nil),               // 385: quorate.api.v1.VmCreateRequest
-	(*CloudInit)(nil),                     // 386: quorate.api.v1.CloudInit
-	(*VmHardware)(nil),                    // 387: quorate.api.v1.VmHardware
-	(*VmCreateResponse)(nil),              // 388: quorate.api.v1.VmCreateResponse
-	(*VmImportRequest)(nil),               // 389: quorate.api.v1.VmImportRequest
-	(*ImportNetwork)(nil),                 // 390: quorate.api.v1.ImportNetwork
-	(*VmImportResponse)(nil),              // 391: quorate.api.v1.VmImportResponse
-	(*ImportedDisk)(nil),                  // 392: quorate.api.v1.ImportedDisk
-	(*ImportedCard)(nil),                  // 393: quorate.api.v1.ImportedCard
-	(*VmCreateProgressRequest)(nil),       // 394: quorate.api.v1.VmCreateProgressRequest
-	(*VmCreateProgressResponse)(nil),      // 395: quorate.api.v1.VmCreateProgressResponse
-	(*VmAddRequest)(nil),                  // 396: quorate.api.v1.VmAddRequest
-	(*VmAddResponse)(nil),                 // 397: quorate.api.v1.VmAddResponse
-	(*VmRemoveRequest)(nil),               // 398: quorate.api.v1.VmRemoveRequest
-	(*VmRemoveResponse)(nil),              // 399: quorate.api.v1.VmRemoveResponse
-	(*VmDeleteRequest)(nil),               // 400: quorate.api.v1.VmDeleteRequest
-	(*VmDeleteResponse)(nil),              // 401: quorate.api.v1.VmDeleteResponse
-	(*VmCloneRequest)(nil),                // 402: quorate.api.v1.VmCloneRequest
-	(*VmCloneResponse)(nil),               // 403: quorate.api.v1.VmCloneResponse
-	(*VmTemplateRequest)(nil),             // 404: quorate.api.v1.VmTemplateRequest
-	(*VmTemplateResponse)(nil),            // 405: quorate.api.v1.VmTemplateResponse
-	(*VmRenameRequest)(nil),               // 406: quorate.api.v1.VmRenameRequest
-	(*VmRenameResponse)(nil),              // 407: quorate.api.v1.VmRenameResponse
-	(*StartPlace)(nil),                    // 408: quorate.api.v1.StartPlace
-	(*VmStartRequest)(nil),                // 409: quorate.api.v1.VmStartRequest
-	(*VmStartResponse)(nil),               // 410: quorate.api.v1.VmStartResponse
-	(*VmControlRequest)(nil),              // 411: quorate.api.v1.VmControlRequest
-	(*VmControlResponse)(nil),             // 412: quorate.api.v1.VmControlResponse
-	(*GuestDetails)(nil),                  // 413: quorate.api.v1.GuestDetails
-	(*VmStopRequest)(nil),                 // 414: quorate.api.v1.VmStopRequest
-	(*VmStopResponse)(nil),                // 415: quorate.api.v1.VmStopResponse
-	(*VmSaveRequest)(nil),                 // 416: quorate.api.v1.VmSaveRequest
-	(*VmSaveResponse)(nil),                // 417: quorate.api.v1.VmSaveResponse
-	(*PeerInfo)(nil),                      // 418: quorate.api.v1.PeerInfo
-	(*PeerEnrollRequest)(nil),             // 419: quorate.api.v1.PeerEnrollRequest
-	(*PeerEnrollResponse)(nil),            // 420: quorate.api.v1.PeerEnrollResponse
-	(*PeerAddRequest)(nil),                // 421: quorate.api.v1.PeerAddRequest
-	(*PeerSetRequest)(nil),                // 422: quorate.api.v1.PeerSetRequest
-	(*PeerRequest)(nil),                   // 423: quorate.api.v1.PeerRequest
-	(*ReplicaInfo)(nil),                   // 424: quorate.api.v1.ReplicaInfo
-	(*ReplicaListRequest)(nil),            // 425: quorate.api.v1.ReplicaListRequest
-	(*ReplicaListResponse)(nil),           // 426: quorate.api.v1.ReplicaListResponse
-	(*ReplicaRequest)(nil),                // 427: quorate.api.v1.ReplicaRequest
-	(*ReplicaPointInfo)(nil),              // 428: quorate.api.v1.ReplicaPointInfo
-	(*ReplicaPointsResponse)(nil),         // 429: quorate.api.v1.ReplicaPointsResponse
-	(*ReplicaEnableRequest)(nil),          // 430: quorate.api.v1.ReplicaEnableRequest
-	(*ReplicaFailoverRequest)(nil),        // 431: quorate.api.v1.ReplicaFailoverRequest
-	(*ReplicaTestRequest)(nil),            // 432: quorate.api.v1.ReplicaTestRequest
-	(*ReplicaUpdate)(nil),                 // 433: quorate.api.v1.ReplicaUpdate
-	(*CheckpointInfo)(nil),                // 434: quorate.api.v1.CheckpointInfo
-	(*CheckpointListRequest)(nil),         // 435: quorate.api.v1.CheckpointListRequest
-	(*CheckpointListResponse)(nil),        // 436: quorate.api.v1.CheckpointListResponse
-	(*CheckpointCreateRequest)(nil),       // 437: quorate.api.v1.CheckpointCreateRequest
-	(*CheckpointRevertRequest)(nil),       // 438: quorate.api.v1.CheckpointRevertRequest
-	(*CheckpointRevertResponse)(nil),      // 439: quorate.api.v1.CheckpointRevertResponse
-	(*CheckpointDeleteRequest)(nil),       // 440: quorate.api.v1.CheckpointDeleteRequest
-	(*CheckpointDeleteResponse)(nil),      // 441: quorate.api.v1.CheckpointDeleteResponse
-	(*VmDiscardStateRequest)(nil),         // 442: quorate.api.v1.VmDiscardStateRequest
-	(*VmDiscardStateResponse)(nil),        // 443: quorate.api.v1.VmDiscardStateResponse
-	(*VmMoveRequest)(nil),                 // 444: quorate.api.v1.VmMoveRequest
-	(*VmMoveResponse)(nil),                // 445: quorate.api.v1.VmMoveResponse
-	(*VmMediumRequest)(nil),               // 446: quorate.api.v1.VmMediumRequest
-	(*VmMediumResponse)(nil),              // 447: quorate.api.v1.VmMediumResponse
-	(*VmChangeRequest)(nil),               // 448: quorate.api.v1.VmChangeRequest
-	(*VmSet)(nil),                         // 449: quorate.api.v1.VmSet
-	(*VmSetHardware)(nil),                 // 450: quorate.api.v1.VmSetHardware
-	(*SecureBootCertificates)(nil),        // 451: quorate.api.v1.SecureBootCertificates
-	(*VmTags)(nil),                        // 452: quorate.api.v1.VmTags
-	(*VmDiskAdd)(nil),                     // 453: quorate.api.v1.VmDiskAdd
-	(*VmDiskSet)(nil),                     // 454: quorate.api.v1.VmDiskSet
-	(*VmDiskGrow)(nil),                    // 455: quorate.api.v1.VmDiskGrow
-	(*VmDiskRemove)(nil),                  // 456: quorate.api.v1.VmDiskRemove
-	(*VmCardAdd)(nil),                     // 457: quorate.api.v1.VmCardAdd
-	(*VmCardSet)(nil),                     // 458: quorate.api.v1.VmCardSet
-	(*VmCardRemove)(nil),                  // 459: quorate.api.v1.VmCardRemove
-	(*VmChangeResponse)(nil),              // 460: quorate.api.v1.VmChangeResponse
-	(*VmDifference)(nil),                  // 461: quorate.api.v1.VmDifference
-	(*VmDiskInfo)(nil),                    // 462: quorate.api.v1.VmDiskInfo
-	(*VmCardInfo)(nil),                    // 463: quorate.api.v1.VmCardInfo
-	(*MediumInfo)(nil),                    // 464: quorate.api.v1.MediumInfo
-	(*MediaAddRequest)(nil),               // 465: quorate.api.v1.MediaAddRequest
-	(*MediumStart)(nil),                   // 466: quorate.api.v1.MediumStart
-	(*MediumEnd)(nil),                     // 467: quorate.api.v1.MediumEnd
-	(*MediaAddResponse)(nil),              // 468: quorate.api.v1.MediaAddResponse
-	(*UploadInfo)(nil),                    // 469: quorate.api.v1.UploadInfo
-	(*UploadWriteRequest)(nil),            // 470: quorate.api.v1.UploadWriteRequest
-	(*UploadFinishRequest)(nil),           // 471: quorate.api.v1.UploadFinishRequest
-	(*UploadListRequest)(nil),             // 472: quorate.api.v1.UploadListRequest
-	(*UploadListResponse)(nil),            // 473: quorate.api.v1.UploadListResponse
-	(*UploadCancelRequest)(nil),           // 474: quorate.api.v1.UploadCancelRequest
-	(*UploadCancelResponse)(nil),          // 475: quorate.api.v1.UploadCancelResponse
-	(*MediaListRequest)(nil),              // 476: quorate.api.v1.MediaListRequest
-	(*MediaListResponse)(nil),             // 477: quorate.api.v1.MediaListResponse
-	(*MediaRemoveRequest)(nil),            // 478: quorate.api.v1.MediaRemoveRequest
-	(*MediaRemoveResponse)(nil),           // 479: quorate.api.v1.MediaRemoveResponse
-	(*VmScreenshotRequest)(nil),           // 480: quorate.api.v1.VmScreenshotRequest
-	(*VmScreenshotResponse)(nil),          // 481: quorate.api.v1.VmScreenshotResponse
-	(*VmSendKeysRequest)(nil),             // 482: quorate.api.v1.VmSendKeysRequest
-	(*VmSendKeysResponse)(nil),            // 483: quorate.api.v1.VmSendKeysResponse
-	(*VmShowRequest)(nil),                 // 484: quorate.api.v1.VmShowRequest
-	(*VmShowResponse)(nil),                // 485: quorate.api.v1.VmShowResponse
-	(*Chunk)(nil),                         // 486: quorate.api.v1.Chunk
-	(*QuickMigrateRequest)(nil),           // 487: quorate.api.v1.QuickMigrateRequest
-	(*LiveMigrateRequest)(nil),            // 488: quorate.api.v1.LiveMigrateRequest
-	(*MigrationOptions)(nil),              // 489: quorate.api.v1.MigrationOptions
-	(*MigrationFactsRequest)(nil),         // 490: quorate.api.v1.MigrationFactsRequest
-	(*MigrationFactsResponse)(nil),        // 491: quorate.api.v1.MigrationFactsResponse
-	(*CpuVerdict)(nil),                    // 492: quorate.api.v1.CpuVerdict
-	(*MigrationCheckRequest)(nil),         // 493: quorate.api.v1.MigrationCheckRequest
-	(*MigrationCheckResponse)(nil),        // 494: quorate.api.v1.MigrationCheckResponse
-	(*MigrationFinding)(nil),              // 495: quorate.api.v1.MigrationFinding
-	(*MigrationListRequest)(nil),          // 496: quorate.api.v1.MigrationListRequest
-	(*MigrationListResponse)(nil),         // 497: quorate.api.v1.MigrationListResponse
-	(*MigrationCancelRequest)(nil),        // 498: quorate.api.v1.MigrationCancelRequest
-	(*MigrationCancelResponse)(nil),       // 499: quorate.api.v1.MigrationCancelResponse
-	(*MigrationSettings)(nil),             // 500: quorate.api.v1.MigrationSettings
-	(*MigrationSetRequest)(nil),           // 501: quorate.api.v1.MigrationSetRequest
-	(*MigrationSetResponse)(nil),          // 502: quorate.api.v1.MigrationSetResponse
-	(*MigrationUpdate)(nil),               // 503: quorate.api.v1.MigrationUpdate
-	(*EventAddRequest)(nil),               // 504: quorate.api.v1.EventAddRequest
-	(*EventAddResponse)(nil),              // 505: quorate.api.v1.EventAddResponse
-	(*LogCollectRequest)(nil),             // 506: quorate.api.v1.LogCollectRequest
-	(*LogPiece)(nil),                      // 507: quorate.api.v1.LogPiece
-	(*EventsRequest)(nil),                 // 508: quorate.api.v1.EventsRequest
-	(*Event)(nil),                         // 509: quorate.api.v1.Event
-	(*CheckpointRevertCheckResponse)(nil), // 510: quorate.api.v1.CheckpointRevertCheckResponse
-	(*TrashEntry)(nil),                    // 511: quorate.api.v1.TrashEntry
-	(*TrashListRequest)(nil),              // 512: quorate.api.v1.TrashListRequest
-	(*TrashListResponse)(nil),             // 513: quorate.api.v1.TrashListResponse
-	(*TrashRestoreRequest)(nil),           // 514: quorate.api.v1.TrashRestoreRequest
-	(*TrashRestoreResponse)(nil),          // 515: quorate.api.v1.TrashRestoreResponse
-	(*TrashEmptyRequest)(nil),             // 516: quorate.api.v1.TrashEmptyRequest
-	(*TrashEmptyResponse)(nil),            // 517: quorate.api.v1.TrashEmptyResponse
-	(*TrashSetRequest)(nil),               // 518: quorate.api.v1.TrashSetRequest
-	(*TrashSetResponse)(nil),              // 519: quorate.api.v1.TrashSetResponse
-	nil,                                   // 520: quorate.api.v1.NodeDescription.DisksEntry
-	nil,                                   // 521: quorate.api.v1.ProbedInterface.DivertedEntry
-	nil,                                   // 522: quorate.api.v1.LoadResponse.MachinesEntry
-	nil,                                   // 523: quorate.api.v1.LoadResponse.TrafficEntry
-	nil,                                   // 524: quorate.api.v1.FenceInfo.OptionsEntry
-	nil,                                   // 525: quorate.api.v1.FenceSetRequest.OptionsEntry
-	nil,                                   // 526: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	nil,                                   // 527: quorate.api.v1.SignInReportRequest.UsedStepsEntry
-	nil,                                   // 528: quorate.api.v1.ResourceInfo.SettingsEntry
-	nil,                                   // 529: quorate.api.v1.ResourceSetRequest.SettingsEntry
-	nil,                                   // 530: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	nil,                                   // 531: quorate.api.v1.MigrationFactsResponse.FilesEntry
-	(*messagepb.Message)(nil),             // 532: quorate.Message
-	(*descriptorpb.MessageOptions)(nil),   // 533: google.protobuf.MessageOptions
+	(Effect)(0),                           // 0: quorate.api.v1.Effect
+	(*ObjectInfo)(nil),                    // 1: quorate.api.v1.ObjectInfo
+	(*NeedsShowRequest)(nil),              // 2: quorate.api.v1.NeedsShowRequest
+	(*NeedsShowResponse)(nil),             // 3: quorate.api.v1.NeedsShowResponse
+	(*DiskRemoveRequest)(nil),             // 4: quorate.api.v1.DiskRemoveRequest
+	(*DiskRemoveResponse)(nil),            // 5: quorate.api.v1.DiskRemoveResponse
+	(*VmDiskMoveRequest)(nil),             // 6: quorate.api.v1.VmDiskMoveRequest
+	(*CsvDrainRequest)(nil),               // 7: quorate.api.v1.CsvDrainRequest
+	(*PeerMoveRequest)(nil),               // 8: quorate.api.v1.PeerMoveRequest
+	(*VolumeDrainUpdate)(nil),             // 9: quorate.api.v1.VolumeDrainUpdate
+	(*VolumeDrainItem)(nil),               // 10: quorate.api.v1.VolumeDrainItem
+	(*VmUseCopyRequest)(nil),              // 11: quorate.api.v1.VmUseCopyRequest
+	(*VmUseCopyResponse)(nil),             // 12: quorate.api.v1.VmUseCopyResponse
+	(*CheckpointRenameRequest)(nil),       // 13: quorate.api.v1.CheckpointRenameRequest
+	(*CheckpointRenameResponse)(nil),      // 14: quorate.api.v1.CheckpointRenameResponse
+	(*SanLogoutRequest)(nil),              // 15: quorate.api.v1.SanLogoutRequest
+	(*SanLogoutResponse)(nil),             // 16: quorate.api.v1.SanLogoutResponse
+	(*ProblemAcknowledgeRequest)(nil),     // 17: quorate.api.v1.ProblemAcknowledgeRequest
+	(*ProblemUnacknowledgeRequest)(nil),   // 18: quorate.api.v1.ProblemUnacknowledgeRequest
+	(*ProblemUnacknowledgeResponse)(nil),  // 19: quorate.api.v1.ProblemUnacknowledgeResponse
+	(*RecordEntry)(nil),                   // 20: quorate.api.v1.RecordEntry
+	(*RecordSearchRequest)(nil),           // 21: quorate.api.v1.RecordSearchRequest
+	(*RecordShowRequest)(nil),             // 22: quorate.api.v1.RecordShowRequest
+	(*RecordInfo)(nil),                    // 23: quorate.api.v1.RecordInfo
+	(*RecordOnNode)(nil),                  // 24: quorate.api.v1.RecordOnNode
+	(*RecordSetRequest)(nil),              // 25: quorate.api.v1.RecordSetRequest
+	(*SyslogInfo)(nil),                    // 26: quorate.api.v1.SyslogInfo
+	(*SyslogSetRequest)(nil),              // 27: quorate.api.v1.SyslogSetRequest
+	(*SyslogTestRequest)(nil),             // 28: quorate.api.v1.SyslogTestRequest
+	(*SyslogTestResponse)(nil),            // 29: quorate.api.v1.SyslogTestResponse
+	(*SyslogTestResult)(nil),              // 30: quorate.api.v1.SyslogTestResult
+	(*SyslogRemoveRequest)(nil),           // 31: quorate.api.v1.SyslogRemoveRequest
+	(*RecordRanges)(nil),                  // 32: quorate.api.v1.RecordRanges
+	(*RecordCopyRequest)(nil),             // 33: quorate.api.v1.RecordCopyRequest
+	(*RecordCopyResponse)(nil),            // 34: quorate.api.v1.RecordCopyResponse
+	(*QuotaInfo)(nil),                     // 35: quorate.api.v1.QuotaInfo
+	(*QuotaListRequest)(nil),              // 36: quorate.api.v1.QuotaListRequest
+	(*QuotaListResponse)(nil),             // 37: quorate.api.v1.QuotaListResponse
+	(*QuotaSetRequest)(nil),               // 38: quorate.api.v1.QuotaSetRequest
+	(*QuotaRemoveRequest)(nil),            // 39: quorate.api.v1.QuotaRemoveRequest
+	(*QuotaRemoveResponse)(nil),           // 40: quorate.api.v1.QuotaRemoveResponse
+	(*QuorumLost)(nil),                    // 41: quorate.api.v1.QuorumLost
+	(*ChallengeRequest)(nil),              // 42: quorate.api.v1.ChallengeRequest
+	(*ChallengeResponse)(nil),             // 43: quorate.api.v1.ChallengeResponse
+	(*OpenRequest)(nil),                   // 44: quorate.api.v1.OpenRequest
+	(*OpenResponse)(nil),                  // 45: quorate.api.v1.OpenResponse
+	(*Address)(nil),                       // 46: quorate.api.v1.Address
+	(*DescribeRequest)(nil),               // 47: quorate.api.v1.DescribeRequest
+	(*NodeDescription)(nil),               // 48: quorate.api.v1.NodeDescription
+	(*FuseLimits)(nil),                    // 49: quorate.api.v1.FuseLimits
+	(*Bridges)(nil),                       // 50: quorate.api.v1.Bridges
+	(*Bridge)(nil),                        // 51: quorate.api.v1.Bridge
+	(*CpuModel)(nil),                      // 52: quorate.api.v1.CpuModel
+	(*EnrollRequest)(nil),                 // 53: quorate.api.v1.EnrollRequest
+	(*EnrollResponse)(nil),                // 54: quorate.api.v1.EnrollResponse
+	(*JoinRequest)(nil),                   // 55: quorate.api.v1.JoinRequest
+	(*Peer)(nil),                          // 56: quorate.api.v1.Peer
+	(*JoinResponse)(nil),                  // 57: quorate.api.v1.JoinResponse
+	(*Chap)(nil),                          // 58: quorate.api.v1.Chap
+	(*SanDiscoverRequest)(nil),            // 59: quorate.api.v1.SanDiscoverRequest
+	(*SanDiscoverResponse)(nil),           // 60: quorate.api.v1.SanDiscoverResponse
+	(*SanTarget)(nil),                     // 61: quorate.api.v1.SanTarget
+	(*Lun)(nil),                           // 62: quorate.api.v1.Lun
+	(*SanLoginRequest)(nil),               // 63: quorate.api.v1.SanLoginRequest
+	(*SanLoginResponse)(nil),              // 64: quorate.api.v1.SanLoginResponse
+	(*SanListRequest)(nil),                // 65: quorate.api.v1.SanListRequest
+	(*SanListResponse)(nil),               // 66: quorate.api.v1.SanListResponse
+	(*ProbeLunRequest)(nil),               // 67: quorate.api.v1.ProbeLunRequest
+	(*ProbeLunResponse)(nil),              // 68: quorate.api.v1.ProbeLunResponse
+	(*ProbeShareRequest)(nil),             // 69: quorate.api.v1.ProbeShareRequest
+	(*ProbeShareResponse)(nil),            // 70: quorate.api.v1.ProbeShareResponse
+	(*ProbeUnitRequest)(nil),              // 71: quorate.api.v1.ProbeUnitRequest
+	(*ProbeUnitResponse)(nil),             // 72: quorate.api.v1.ProbeUnitResponse
+	(*StandingRequest)(nil),               // 73: quorate.api.v1.StandingRequest
+	(*StandingResponse)(nil),              // 74: quorate.api.v1.StandingResponse
+	(*ReachRequest)(nil),                  // 75: quorate.api.v1.ReachRequest
+	(*ReachResponse)(nil),                 // 76: quorate.api.v1.ReachResponse
+	(*Reached)(nil),                       // 77: quorate.api.v1.Reached
+	(*SurveyRequest)(nil),                 // 78: quorate.api.v1.SurveyRequest
+	(*SurveyResponse)(nil),                // 79: quorate.api.v1.SurveyResponse
+	(*QemuBuild)(nil),                     // 80: quorate.api.v1.QemuBuild
+	(*SurveyedBridge)(nil),                // 81: quorate.api.v1.SurveyedBridge
+	(*ProbeVlansRequest)(nil),             // 82: quorate.api.v1.ProbeVlansRequest
+	(*ProbeVlansResponse)(nil),            // 83: quorate.api.v1.ProbeVlansResponse
+	(*ProbedInterface)(nil),               // 84: quorate.api.v1.ProbedInterface
+	(*ReceivedProbes)(nil),                // 85: quorate.api.v1.ReceivedProbes
+	(*TimeSource)(nil),                    // 86: quorate.api.v1.TimeSource
+	(*ResolvedHost)(nil),                  // 87: quorate.api.v1.ResolvedHost
+	(*Program)(nil),                       // 88: quorate.api.v1.Program
+	(*MigrationsRequest)(nil),             // 89: quorate.api.v1.MigrationsRequest
+	(*MigrationsResponse)(nil),            // 90: quorate.api.v1.MigrationsResponse
+	(*StorageProgressRequest)(nil),        // 91: quorate.api.v1.StorageProgressRequest
+	(*StorageProgressResponse)(nil),       // 92: quorate.api.v1.StorageProgressResponse
+	(*VmMoveStorageRequest)(nil),          // 93: quorate.api.v1.VmMoveStorageRequest
+	(*StorageUpdate)(nil),                 // 94: quorate.api.v1.StorageUpdate
+	(*Progress)(nil),                      // 95: quorate.api.v1.Progress
+	(*VersionRequest)(nil),                // 96: quorate.api.v1.VersionRequest
+	(*VersionResponse)(nil),               // 97: quorate.api.v1.VersionResponse
+	(*ValidateRequest)(nil),               // 98: quorate.api.v1.ValidateRequest
+	(*ValidateUpdate)(nil),                // 99: quorate.api.v1.ValidateUpdate
+	(*Check)(nil),                         // 100: quorate.api.v1.Check
+	(*Report)(nil),                        // 101: quorate.api.v1.Report
+	(*CreateRequest)(nil),                 // 102: quorate.api.v1.CreateRequest
+	(*NodeAddRequest)(nil),                // 103: quorate.api.v1.NodeAddRequest
+	(*NodeSetRequest)(nil),                // 104: quorate.api.v1.NodeSetRequest
+	(*ClassList)(nil),                     // 105: quorate.api.v1.ClassList
+	(*LoadRequest)(nil),                   // 106: quorate.api.v1.LoadRequest
+	(*LoadResponse)(nil),                  // 107: quorate.api.v1.LoadResponse
+	(*VmTraffic)(nil),                     // 108: quorate.api.v1.VmTraffic
+	(*VmUsageRequest)(nil),                // 109: quorate.api.v1.VmUsageRequest
+	(*VmUsageResponse)(nil),               // 110: quorate.api.v1.VmUsageResponse
+	(*VmUsageInfo)(nil),                   // 111: quorate.api.v1.VmUsageInfo
+	(*VmInventoryRequest)(nil),            // 112: quorate.api.v1.VmInventoryRequest
+	(*VmInventoryResponse)(nil),           // 113: quorate.api.v1.VmInventoryResponse
+	(*VmInventoryEntry)(nil),              // 114: quorate.api.v1.VmInventoryEntry
+	(*Use)(nil),                           // 115: quorate.api.v1.Use
+	(*UpdateRunRequest)(nil),              // 116: quorate.api.v1.UpdateRunRequest
+	(*UpdateShowRequest)(nil),             // 117: quorate.api.v1.UpdateShowRequest
+	(*UpdateCancelRequest)(nil),           // 118: quorate.api.v1.UpdateCancelRequest
+	(*UpdateInfo)(nil),                    // 119: quorate.api.v1.UpdateInfo
+	(*UpdateNodeInfo)(nil),                // 120: quorate.api.v1.UpdateNodeInfo
+	(*BalanceShowRequest)(nil),            // 121: quorate.api.v1.BalanceShowRequest
+	(*BalanceSetRequest)(nil),             // 122: quorate.api.v1.BalanceSetRequest
+	(*BalanceInfo)(nil),                   // 123: quorate.api.v1.BalanceInfo
+	(*NodeLoad)(nil),                      // 124: quorate.api.v1.NodeLoad
+	(*BalanceRunRequest)(nil),             // 125: quorate.api.v1.BalanceRunRequest
+	(*BalanceRunResponse)(nil),            // 126: quorate.api.v1.BalanceRunResponse
+	(*BalanceMove)(nil),                   // 127: quorate.api.v1.BalanceMove
+	(*BalanceTestRequest)(nil),            // 128: quorate.api.v1.BalanceTestRequest
+	(*BalanceTestResponse)(nil),           // 129: quorate.api.v1.BalanceTestResponse
+	(*NodeSetResponse)(nil),               // 130: quorate.api.v1.NodeSetResponse
+	(*NodeRemoveRequest)(nil),             // 131: quorate.api.v1.NodeRemoveRequest
+	(*NodeRemoveResponse)(nil),            // 132: quorate.api.v1.NodeRemoveResponse
+	(*NodeDrainRequest)(nil),              // 133: quorate.api.v1.NodeDrainRequest
+	(*NodeDrainResponse)(nil),             // 134: quorate.api.v1.NodeDrainResponse
+	(*DrainItem)(nil),                     // 135: quorate.api.v1.DrainItem
+	(*DrainInfo)(nil),                     // 136: quorate.api.v1.DrainInfo
+	(*NodeResumeRequest)(nil),             // 137: quorate.api.v1.NodeResumeRequest
+	(*NodeResumeResponse)(nil),            // 138: quorate.api.v1.NodeResumeResponse
+	(*FenceInfo)(nil),                     // 139: quorate.api.v1.FenceInfo
+	(*FenceListRequest)(nil),              // 140: quorate.api.v1.FenceListRequest
+	(*FenceListResponse)(nil),             // 141: quorate.api.v1.FenceListResponse
+	(*FenceSetRequest)(nil),               // 142: quorate.api.v1.FenceSetRequest
+	(*FenceTestRequest)(nil),              // 143: quorate.api.v1.FenceTestRequest
+	(*FenceTestResponse)(nil),             // 144: quorate.api.v1.FenceTestResponse
+	(*PowerState)(nil),                    // 145: quorate.api.v1.PowerState
+	(*NotifyInfo)(nil),                    // 146: quorate.api.v1.NotifyInfo
+	(*NotifyListRequest)(nil),             // 147: quorate.api.v1.NotifyListRequest
+	(*NotifyListResponse)(nil),            // 148: quorate.api.v1.NotifyListResponse
+	(*NotifyAddRequest)(nil),              // 149: quorate.api.v1.NotifyAddRequest
+	(*NotifyTargetSetRequest)(nil),        // 150: quorate.api.v1.NotifyTargetSetRequest
+	(*NotifyRemoveRequest)(nil),           // 151: quorate.api.v1.NotifyRemoveRequest
+	(*NotifyRemoveResponse)(nil),          // 152: quorate.api.v1.NotifyRemoveResponse
+	(*NotifyTestRequest)(nil),             // 153: quorate.api.v1.NotifyTestRequest
+	(*NotifyTestResponse)(nil),            // 154: quorate.api.v1.NotifyTestResponse
+	(*SentTest)(nil),                      // 155: quorate.api.v1.SentTest
+	(*SendTestRequest)(nil),               // 156: quorate.api.v1.SendTestRequest
+	(*SendTestResponse)(nil),              // 157: quorate.api.v1.SendTestResponse
+	(*BackupTargetInfo)(nil),              // 158: quorate.api.v1.BackupTargetInfo
+	(*BackupArchive)(nil),                 // 159: quorate.api.v1.BackupArchive
+	(*BackupTargetSettings)(nil),          // 160: quorate.api.v1.BackupTargetSettings
+	(*BackupTargetListRequest)(nil),       // 161: quorate.api.v1.BackupTargetListRequest
+	(*BackupTargetListResponse)(nil),      // 162: quorate.api.v1.BackupTargetListResponse
+	(*BackupTargetAddRequest)(nil),        // 163: quorate.api.v1.BackupTargetAddRequest
+	(*BackupTargetSetRequest)(nil),        // 164: quorate.api.v1.BackupTargetSetRequest
+	(*BackupTargetRemoveRequest)(nil),     // 165: quorate.api.v1.BackupTargetRemoveRequest
+	(*BackupTargetRemoveResponse)(nil),    // 166: quorate.api.v1.BackupTargetRemoveResponse
+	(*BackupReachRequest)(nil),            // 167: quorate.api.v1.BackupReachRequest
+	(*BackupReachResponse)(nil),           // 168: quorate.api.v1.BackupReachResponse
+	(*BackupScheduleInfo)(nil),            // 169: quorate.api.v1.BackupScheduleInfo
+	(*BackupScheduleListRequest)(nil),     // 170: quorate.api.v1.BackupScheduleListRequest
+	(*BackupScheduleListResponse)(nil),    // 171: quorate.api.v1.BackupScheduleListResponse
+	(*BackupScheduleSetRequest)(nil),      // 172: quorate.api.v1.BackupScheduleSetRequest
+	(*BackupReportRequest)(nil),           // 173: quorate.api.v1.BackupReportRequest
+	(*BackupReportSetRequest)(nil),        // 174: quorate.api.v1.BackupReportSetRequest
+	(*BackupReportResponse)(nil),          // 175: quorate.api.v1.BackupReportResponse
+	(*BackupScheduleRemoveRequest)(nil),   // 176: quorate.api.v1.BackupScheduleRemoveRequest
+	(*BackupScheduleRemoveResponse)(nil),  // 177: quorate.api.v1.BackupScheduleRemoveResponse
+	(*BackupStanding)(nil),                // 178: quorate.api.v1.BackupStanding
+	(*BackupStatusRequest)(nil),           // 179: quorate.api.v1.BackupStatusRequest
+	(*BackupStatusResponse)(nil),          // 180: quorate.api.v1.BackupStatusResponse
+	(*BackupJobInfo)(nil),                 // 181: quorate.api.v1.BackupJobInfo
+	(*TaskListRequest)(nil),               // 182: quorate.api.v1.TaskListRequest
+	(*TaskListResponse)(nil),              // 183: quorate.api.v1.TaskListResponse
+	(*TaskRequest)(nil),                   // 184: quorate.api.v1.TaskRequest
+	(*TaskInfo)(nil),                      // 185: quorate.api.v1.TaskInfo
+	(*BackupRunRequest)(nil),              // 186: quorate.api.v1.BackupRunRequest
+	(*BackupJobsRequest)(nil),             // 187: quorate.api.v1.BackupJobsRequest
+	(*BackupJobsResponse)(nil),            // 188: quorate.api.v1.BackupJobsResponse
+	(*BackupCancelRequest)(nil),           // 189: quorate.api.v1.BackupCancelRequest
+	(*BackupCancelResponse)(nil),          // 190: quorate.api.v1.BackupCancelResponse
+	(*BackupProgressRequest)(nil),         // 191: quorate.api.v1.BackupProgressRequest
+	(*BackupProgressResponse)(nil),        // 192: quorate.api.v1.BackupProgressResponse
+	(*BackupPointInfo)(nil),               // 193: quorate.api.v1.BackupPointInfo
+	(*BackupDiskInfo)(nil),                // 194: quorate.api.v1.BackupDiskInfo
+	(*BackupListRequest)(nil),             // 195: quorate.api.v1.BackupListRequest
+	(*BackupListResponse)(nil),            // 196: quorate.api.v1.BackupListResponse
+	(*BackupChoice)(nil),                  // 197: quorate.api.v1.BackupChoice
+	(*BackupShowRequest)(nil),             // 198: quorate.api.v1.BackupShowRequest
+	(*BackupFetchRequest)(nil),            // 199: quorate.api.v1.BackupFetchRequest
+	(*BackupFetchResponse)(nil),           // 200: quorate.api.v1.BackupFetchResponse
+	(*BackupRemoveRequest)(nil),           // 201: quorate.api.v1.BackupRemoveRequest
+	(*BackupVerifyRequest)(nil),           // 202: quorate.api.v1.BackupVerifyRequest
+	(*BackupRestoreRequest)(nil),          // 203: quorate.api.v1.BackupRestoreRequest
+	(*BackupAttachRequest)(nil),           // 204: quorate.api.v1.BackupAttachRequest
+	(*BackupAttachResponse)(nil),          // 205: quorate.api.v1.BackupAttachResponse
+	(*ImportReadRequest)(nil),             // 206: quorate.api.v1.ImportReadRequest
+	(*ImportReadResponse)(nil),            // 207: quorate.api.v1.ImportReadResponse
+	(*EarlyStart)(nil),                    // 208: quorate.api.v1.EarlyStart
+	(*BackupUnlockRequest)(nil),           // 209: quorate.api.v1.BackupUnlockRequest
+	(*BackupUnlockResponse)(nil),          // 210: quorate.api.v1.BackupUnlockResponse
+	(*BackupUpdate)(nil),                  // 211: quorate.api.v1.BackupUpdate
+	(*FenceNowRequest)(nil),               // 212: quorate.api.v1.FenceNowRequest
+	(*FenceNowResponse)(nil),              // 213: quorate.api.v1.FenceNowResponse
+	(*TestPowerRequest)(nil),              // 214: quorate.api.v1.TestPowerRequest
+	(*TestPowerResponse)(nil),             // 215: quorate.api.v1.TestPowerResponse
+	(*QuarantineClearRequest)(nil),        // 216: quorate.api.v1.QuarantineClearRequest
+	(*QuarantineClearResponse)(nil),       // 217: quorate.api.v1.QuarantineClearResponse
+	(*ShutdownRequest)(nil),               // 218: quorate.api.v1.ShutdownRequest
+	(*ShutdownResponse)(nil),              // 219: quorate.api.v1.ShutdownResponse
+	(*ShutdownCancelRequest)(nil),         // 220: quorate.api.v1.ShutdownCancelRequest
+	(*ShutdownCancelResponse)(nil),        // 221: quorate.api.v1.ShutdownCancelResponse
+	(*ShutdownInfo)(nil),                  // 222: quorate.api.v1.ShutdownInfo
+	(*ShutdownPlanRequest)(nil),           // 223: quorate.api.v1.ShutdownPlanRequest
+	(*ShutdownPlanResponse)(nil),          // 224: quorate.api.v1.ShutdownPlanResponse
+	(*ShutdownWave)(nil),                  // 225: quorate.api.v1.ShutdownWave
+	(*DisarmRequest)(nil),                 // 226: quorate.api.v1.DisarmRequest
+	(*DisarmResponse)(nil),                // 227: quorate.api.v1.DisarmResponse
+	(*DisarmInfo)(nil),                    // 228: quorate.api.v1.DisarmInfo
+	(*ArmRequest)(nil),                    // 229: quorate.api.v1.ArmRequest
+	(*ArmResponse)(nil),                   // 230: quorate.api.v1.ArmResponse
+	(*StatusRequest)(nil),                 // 231: quorate.api.v1.StatusRequest
+	(*StatusResponse)(nil),                // 232: quorate.api.v1.StatusResponse
+	(*PromiseInfo)(nil),                   // 233: quorate.api.v1.PromiseInfo
+	(*NoticeInfo)(nil),                    // 234: quorate.api.v1.NoticeInfo
+	(*FindingInfo)(nil),                   // 235: quorate.api.v1.FindingInfo
+	(*AcknowledgementInfo)(nil),           // 236: quorate.api.v1.AcknowledgementInfo
+	(*SanPathInfo)(nil),                   // 237: quorate.api.v1.SanPathInfo
+	(*ProblemInfo)(nil),                   // 238: quorate.api.v1.ProblemInfo
+	(*GroupSetRequest)(nil),               // 239: quorate.api.v1.GroupSetRequest
+	(*GroupNames)(nil),                    // 240: quorate.api.v1.GroupNames
+	(*NodeNames)(nil),                     // 241: quorate.api.v1.NodeNames
+	(*GroupSetResponse)(nil),              // 242: quorate.api.v1.GroupSetResponse
+	(*RuleSetRequest)(nil),                // 243: quorate.api.v1.RuleSetRequest
+	(*RuleSetResponse)(nil),               // 244: quorate.api.v1.RuleSetResponse
+	(*RuleRemoveRequest)(nil),             // 245: quorate.api.v1.RuleRemoveRequest
+	(*RuleRemoveResponse)(nil),            // 246: quorate.api.v1.RuleRemoveResponse
+	(*ExplainRequest)(nil),                // 247: quorate.api.v1.ExplainRequest
+	(*ExplainResponse)(nil),               // 248: quorate.api.v1.ExplainResponse
+	(*NodeVerdict)(nil),                   // 249: quorate.api.v1.NodeVerdict
+	(*PlanRequest)(nil),                   // 250: quorate.api.v1.PlanRequest
+	(*PlanResponse)(nil),                  // 251: quorate.api.v1.PlanResponse
+	(*PlanItem)(nil),                      // 252: quorate.api.v1.PlanItem
+	(*VirtualNetworkInfo)(nil),            // 253: quorate.api.v1.VirtualNetworkInfo
+	(*VirtualNetworkNode)(nil),            // 254: quorate.api.v1.VirtualNetworkNode
+	(*VirtualNetworkSetRequest)(nil),      // 255: quorate.api.v1.VirtualNetworkSetRequest
+	(*VirtualNetworkSetResponse)(nil),     // 256: quorate.api.v1.VirtualNetworkSetResponse
+	(*VirtualNetworkRemoveRequest)(nil),   // 257: quorate.api.v1.VirtualNetworkRemoveRequest
+	(*VirtualNetworkRemoveResponse)(nil),  // 258: quorate.api.v1.VirtualNetworkRemoveResponse
+	(*NetworkInfo)(nil),                   // 259: quorate.api.v1.NetworkInfo
+	(*NetworkAddress)(nil),                // 260: quorate.api.v1.NetworkAddress
+	(*ClusterSetRequest)(nil),             // 261: quorate.api.v1.ClusterSetRequest
+	(*ClusterSetResponse)(nil),            // 262: quorate.api.v1.ClusterSetResponse
+	(*ClusterCpuRequest)(nil),             // 263: quorate.api.v1.ClusterCpuRequest
+	(*ClusterCpuSetRequest)(nil),          // 264: quorate.api.v1.ClusterCpuSetRequest
+	(*ClusterCpuResponse)(nil),            // 265: quorate.api.v1.ClusterCpuResponse
+	(*CpuNode)(nil),                       // 266: quorate.api.v1.CpuNode
+	(*CpuMachine)(nil),                    // 267: quorate.api.v1.CpuMachine
+	(*ClusterUpgradeRequest)(nil),         // 268: quorate.api.v1.ClusterUpgradeRequest
+	(*ClusterUpgradeResponse)(nil),        // 269: quorate.api.v1.ClusterUpgradeResponse
+	(*ClusterBackupRequest)(nil),          // 270: quorate.api.v1.ClusterBackupRequest
+	(*ClusterBackupResponse)(nil),         // 271: quorate.api.v1.ClusterBackupResponse
+	(*ClusterRestoreRequest)(nil),         // 272: quorate.api.v1.ClusterRestoreRequest
+	(*ClusterDestroyRequest)(nil),         // 273: quorate.api.v1.ClusterDestroyRequest
+	(*ConfigExportRequest)(nil),           // 274: quorate.api.v1.ConfigExportRequest
+	(*ConfigExportResponse)(nil),          // 275: quorate.api.v1.ConfigExportResponse
+	(*UserAddRequest)(nil),                // 276: quorate.api.v1.UserAddRequest
+	(*UserRenewRequest)(nil),              // 277: quorate.api.v1.UserRenewRequest
+	(*UserRenewResponse)(nil),             // 278: quorate.api.v1.UserRenewResponse
+	(*GrantInfo)(nil),                     // 279: quorate.api.v1.GrantInfo
+	(*AccountInfo)(nil),                   // 280: quorate.api.v1.AccountInfo
+	(*AccountListRequest)(nil),            // 281: quorate.api.v1.AccountListRequest
+	(*AccountListResponse)(nil),           // 282: quorate.api.v1.AccountListResponse
+	(*AccountAddRequest)(nil),             // 283: quorate.api.v1.AccountAddRequest
+	(*AccountSetRequest)(nil),             // 284: quorate.api.v1.AccountSetRequest
+	(*AccountRemoveRequest)(nil),          // 285: quorate.api.v1.AccountRemoveRequest
+	(*AccountRemoveResponse)(nil),         // 286: quorate.api.v1.AccountRemoveResponse
+	(*OwnAccountRequest)(nil),             // 287: quorate.api.v1.OwnAccountRequest
+	(*OwnAccountResponse)(nil),            // 288: quorate.api.v1.OwnAccountResponse
+	(*OwnPasswordSetRequest)(nil),         // 289: quorate.api.v1.OwnPasswordSetRequest
+	(*OwnPasswordSetResponse)(nil),        // 290: quorate.api.v1.OwnPasswordSetResponse
+	(*OwnSecondFactorSetRequest)(nil),     // 291: quorate.api.v1.OwnSecondFactorSetRequest
+	(*OwnSecondFactorSetResponse)(nil),    // 292: quorate.api.v1.OwnSecondFactorSetResponse
+	(*LoginRequest)(nil),                  // 293: quorate.api.v1.LoginRequest
+	(*LoginResponse)(nil),                 // 294: quorate.api.v1.LoginResponse
+	(*DirectoryInfo)(nil),                 // 295: quorate.api.v1.DirectoryInfo
+	(*DirectoryGroupInfo)(nil),            // 296: quorate.api.v1.DirectoryGroupInfo
+	(*DirectoryListRequest)(nil),          // 297: quorate.api.v1.DirectoryListRequest
+	(*DirectoryListResponse)(nil),         // 298: quorate.api.v1.DirectoryListResponse
+	(*DirectorySetRequest)(nil),           // 299: quorate.api.v1.DirectorySetRequest
+	(*DirectoryRemoveRequest)(nil),        // 300: quorate.api.v1.DirectoryRemoveRequest
+	(*DirectoryRemoveResponse)(nil),       // 301: quorate.api.v1.DirectoryRemoveResponse
+	(*DirectoryGrantRequest)(nil),         // 302: quorate.api.v1.DirectoryGrantRequest
+	(*DirectoryLookupRequest)(nil),        // 303: quorate.api.v1.DirectoryLookupRequest
+	(*DirectoryLookupResponse)(nil),       // 304: quorate.api.v1.DirectoryLookupResponse
+	(*DirectoryCheckRequest)(nil),         // 305: quorate.api.v1.DirectoryCheckRequest
+	(*DirectoryCheckResponse)(nil),        // 306: quorate.api.v1.DirectoryCheckResponse
+	(*DirectoryCheckResult)(nil),          // 307: quorate.api.v1.DirectoryCheckResult
+	(*SignInPolicyShowRequest)(nil),       // 308: quorate.api.v1.SignInPolicyShowRequest
+	(*SignInPolicySetRequest)(nil),        // 309: quorate.api.v1.SignInPolicySetRequest
+	(*SignInPolicyInfo)(nil),              // 310: quorate.api.v1.SignInPolicyInfo
+	(*SessionListRequest)(nil),            // 311: quorate.api.v1.SessionListRequest
+	(*SessionListResponse)(nil),           // 312: quorate.api.v1.SessionListResponse
+	(*SessionInfo)(nil),                   // 313: quorate.api.v1.SessionInfo
+	(*SessionEndRequest)(nil),             // 314: quorate.api.v1.SessionEndRequest
+	(*SignInReportRequest)(nil),           // 315: quorate.api.v1.SignInReportRequest
+	(*SignInReportResponse)(nil),          // 316: quorate.api.v1.SignInReportResponse
+	(*ConsoleLoginRequest)(nil),           // 317: quorate.api.v1.ConsoleLoginRequest
+	(*ConsoleLoginResponse)(nil),          // 318: quorate.api.v1.ConsoleLoginResponse
+	(*ConsoleRedeemRequest)(nil),          // 319: quorate.api.v1.ConsoleRedeemRequest
+	(*ConsoleRedeemResponse)(nil),         // 320: quorate.api.v1.ConsoleRedeemResponse
+	(*ConsoleSignOutRequest)(nil),         // 321: quorate.api.v1.ConsoleSignOutRequest
+	(*ConsoleSignOutResponse)(nil),        // 322: quorate.api.v1.ConsoleSignOutResponse
+	(*ConfigListRequest)(nil),             // 323: quorate.api.v1.ConfigListRequest
+	(*ConfigListResponse)(nil),            // 324: quorate.api.v1.ConfigListResponse
+	(*AdministratorInfo)(nil),             // 325: quorate.api.v1.AdministratorInfo
+	(*ConfigRevokeRequest)(nil),           // 326: quorate.api.v1.ConfigRevokeRequest
+	(*ConfigRevokeResponse)(nil),          // 327: quorate.api.v1.ConfigRevokeResponse
+	(*CertifyRequest)(nil),                // 328: quorate.api.v1.CertifyRequest
+	(*CertifyResponse)(nil),               // 329: quorate.api.v1.CertifyResponse
+	(*SecretRequest)(nil),                 // 330: quorate.api.v1.SecretRequest
+	(*SecretResponse)(nil),                // 331: quorate.api.v1.SecretResponse
+	(*TrustShowRequest)(nil),              // 332: quorate.api.v1.TrustShowRequest
+	(*TrustInfo)(nil),                     // 333: quorate.api.v1.TrustInfo
+	(*AuthorityInfo)(nil),                 // 334: quorate.api.v1.AuthorityInfo
+	(*TrustNode)(nil),                     // 335: quorate.api.v1.TrustNode
+	(*TrustRotateRequest)(nil),            // 336: quorate.api.v1.TrustRotateRequest
+	(*NetworkSetRequest)(nil),             // 337: quorate.api.v1.NetworkSetRequest
+	(*NetworkSetResponse)(nil),            // 338: quorate.api.v1.NetworkSetResponse
+	(*ClusterInfo)(nil),                   // 339: quorate.api.v1.ClusterInfo
+	(*QuorumInfo)(nil),                    // 340: quorate.api.v1.QuorumInfo
+	(*Vote)(nil),                          // 341: quorate.api.v1.Vote
+	(*Witness)(nil),                       // 342: quorate.api.v1.Witness
+	(*NodeInfo)(nil),                      // 343: quorate.api.v1.NodeInfo
+	(*WatchdogInfo)(nil),                  // 344: quorate.api.v1.WatchdogInfo
+	(*DiskInfo)(nil),                      // 345: quorate.api.v1.DiskInfo
+	(*VolumeInfo)(nil),                    // 346: quorate.api.v1.VolumeInfo
+	(*VolumeUnmapInfo)(nil),               // 347: quorate.api.v1.VolumeUnmapInfo
+	(*VolumeOnNode)(nil),                  // 348: quorate.api.v1.VolumeOnNode
+	(*PauseCount)(nil),                    // 349: quorate.api.v1.PauseCount
+	(*GroupInfo)(nil),                     // 350: quorate.api.v1.GroupInfo
+	(*WatchInfo)(nil),                     // 351: quorate.api.v1.WatchInfo
+	(*WatchItem)(nil),                     // 352: quorate.api.v1.WatchItem
+	(*ResourceInfo)(nil),                  // 353: quorate.api.v1.ResourceInfo
+	(*GroupCreateRequest)(nil),            // 354: quorate.api.v1.GroupCreateRequest
+	(*GroupCreateResponse)(nil),           // 355: quorate.api.v1.GroupCreateResponse
+	(*GroupMoveRequest)(nil),              // 356: quorate.api.v1.GroupMoveRequest
+	(*GroupMoveResponse)(nil),             // 357: quorate.api.v1.GroupMoveResponse
+	(*ResourceSetRequest)(nil),            // 358: quorate.api.v1.ResourceSetRequest
+	(*Needs)(nil),                         // 359: quorate.api.v1.Needs
+	(*ResourceSetResponse)(nil),           // 360: quorate.api.v1.ResourceSetResponse
+	(*ResourceRemoveRequest)(nil),         // 361: quorate.api.v1.ResourceRemoveRequest
+	(*ResourceRemoveResponse)(nil),        // 362: quorate.api.v1.ResourceRemoveResponse
+	(*PolicyInfo)(nil),                    // 363: quorate.api.v1.PolicyInfo
+	(*PlacementSetRequest)(nil),           // 364: quorate.api.v1.PlacementSetRequest
+	(*PlacementShowRequest)(nil),          // 365: quorate.api.v1.PlacementShowRequest
+	(*PlacementInfo)(nil),                 // 366: quorate.api.v1.PlacementInfo
+	(*RoomInfo)(nil),                      // 367: quorate.api.v1.RoomInfo
+	(*ShortageInfo)(nil),                  // 368: quorate.api.v1.ShortageInfo
+	(*FailoverListRequest)(nil),           // 369: quorate.api.v1.FailoverListRequest
+	(*FailoverListResponse)(nil),          // 370: quorate.api.v1.FailoverListResponse
+	(*FailoverInfo)(nil),                  // 371: quorate.api.v1.FailoverInfo
+	(*FailoverProofInfo)(nil),             // 372: quorate.api.v1.FailoverProofInfo
+	(*FailoverGroupInfo)(nil),             // 373: quorate.api.v1.FailoverGroupInfo
+	(*FailoverPartInfo)(nil),              // 374: quorate.api.v1.FailoverPartInfo
+	(*RuleInfo)(nil),                      // 375: quorate.api.v1.RuleInfo
+	(*Profile)(nil),                       // 376: quorate.api.v1.Profile
+	(*QuorumSetRequest)(nil),              // 377: quorate.api.v1.QuorumSetRequest
+	(*QuorumForceRequest)(nil),            // 378: quorate.api.v1.QuorumForceRequest
+	(*QuorumForceResponse)(nil),           // 379: quorate.api.v1.QuorumForceResponse
+	(*QuorumSetResponse)(nil),             // 380: quorate.api.v1.QuorumSetResponse
+	(*DiskAddRequest)(nil),                // 381: quorate.api.v1.DiskAddRequest
+	(*DiskAddResponse)(nil),               // 382: quorate.api.v1.DiskAddResponse
+	(*CsvEnableRequest)(nil),              // 383: quorate.api.v1.CsvEnableRequest
+	(*CsvEnableResponse)(nil),             // 384: quorate.api.v1.CsvEnableResponse
+	(*CsvAddRequest)(nil),                 // 385: quorate.api.v1.CsvAddRequest
+	(*CsvAddResponse)(nil),                // 386: quorate.api.v1.CsvAddResponse
+	(*CsvCheckRequest)(nil),               // 387: quorate.api.v1.CsvCheckRequest
+	(*CsvCheckResponse)(nil),              // 388: quorate.api.v1.CsvCheckResponse
+	(*VolumeFinding)(nil),                 // 389: quorate.api.v1.VolumeFinding
+	(*CsvMaintenanceRequest)(nil),         // 390: quorate.api.v1.CsvMaintenanceRequest
+	(*CsvMaintenanceResponse)(nil),        // 391: quorate.api.v1.CsvMaintenanceResponse
+	(*CsvSetRequest)(nil),                 // 392: quorate.api.v1.CsvSetRequest
+	(*CsvSetResponse)(nil),                // 393: quorate.api.v1.CsvSetResponse
+	(*CsvUnmapRequest)(nil),               // 394: quorate.api.v1.CsvUnmapRequest
+	(*CsvUnmapResponse)(nil),              // 395: quorate.api.v1.CsvUnmapResponse
+	(*TestUnmapRequest)(nil),              // 396: quorate.api.v1.TestUnmapRequest
+	(*TestUnmapResponse)(nil),             // 397: quorate.api.v1.TestUnmapResponse
+	(*CsvRemoveRequest)(nil),              // 398: quorate.api.v1.CsvRemoveRequest
+	(*CsvRemoveResponse)(nil),             // 399: quorate.api.v1.CsvRemoveResponse
+	(*AnswerDirectoryRequest)(nil),        // 400: quorate.api.v1.AnswerDirectoryRequest
+	(*AnswerDirectoryResponse)(nil),       // 401: quorate.api.v1.AnswerDirectoryResponse
+	(*GrowVolumeRequest)(nil),             // 402: quorate.api.v1.GrowVolumeRequest
+	(*GrowVolumeResponse)(nil),            // 403: quorate.api.v1.GrowVolumeResponse
+	(*CsvTrafficRequest)(nil),             // 404: quorate.api.v1.CsvTrafficRequest
+	(*CsvTrafficResponse)(nil),            // 405: quorate.api.v1.CsvTrafficResponse
+	(*VolumeTraffic)(nil),                 // 406: quorate.api.v1.VolumeTraffic
+	(*CsvGrowRequest)(nil),                // 407: quorate.api.v1.CsvGrowRequest
+	(*CsvGrowResponse)(nil),               // 408: quorate.api.v1.CsvGrowResponse
+	(*CsvMoveRequest)(nil),                // 409: quorate.api.v1.CsvMoveRequest
+	(*CsvMoveResponse)(nil),               // 410: quorate.api.v1.CsvMoveResponse
+	(*VmCreateRequest)(nil),               // 411: quorate.api.v1.VmCreateRequest
+	(*CloudInit)(nil),                     // 412: quorate.api.v1.CloudInit
+	(*VmHardware)(nil),                    // 413: quorate.api.v1.VmHardware
+	(*VmCreateResponse)(nil),              // 414: quorate.api.v1.VmCreateResponse
+	(*VmImportRequest)(nil),               // 415: quorate.api.v1.VmImportRequest
+	(*ImportNetwork)(nil),                 // 416: quorate.api.v1.ImportNetwork
+	(*VmImportResponse)(nil),              // 417: quorate.api.v1.VmImportResponse
+	(*ImportedDisk)(nil),                  // 418: quorate.api.v1.ImportedDisk
+	(*ImportedCard)(nil),                  // 419: quorate.api.v1.ImportedCard
+	(*VmCreateProgressRequest)(nil),       // 420: quorate.api.v1.VmCreateProgressRequest
+	(*VmCreateProgressResponse)(nil),      // 421: quorate.api.v1.VmCreateProgressResponse
+	(*VmAddRequest)(nil),                  // 422: quorate.api.v1.VmAddRequest
+	(*VmAddResponse)(nil),                 // 423: quorate.api.v1.VmAddResponse
+	(*VmRemoveRequest)(nil),               // 424: quorate.api.v1.VmRemoveRequest
+	(*VmRemoveResponse)(nil),              // 425: quorate.api.v1.VmRemoveResponse
+	(*VmDeleteRequest)(nil),               // 426: quorate.api.v1.VmDeleteRequest
+	(*VmDeleteResponse)(nil),              // 427: quorate.api.v1.VmDeleteResponse
+	(*VmCloneRequest)(nil),                // 428: quorate.api.v1.VmCloneRequest
+	(*VmCloneResponse)(nil),               // 429: quorate.api.v1.VmCloneResponse
+	(*VmTemplateRequest)(nil),             // 430: quorate.api.v1.VmTemplateRequest
+	(*VmTemplateResponse)(nil),            // 431: quorate.api.v1.VmTemplateResponse
+	(*VmRenameRequest)(nil),               // 432: quorate.api.v1.VmRenameRequest
+	(*VmRenameResponse)(nil),              // 433: quorate.api.v1.VmRenameResponse
+	(*StartPlace)(nil),                    // 434: quorate.api.v1.StartPlace
+	(*VmStartRequest)(nil),                // 435: quorate.api.v1.VmStartRequest
+	(*VmStartResponse)(nil),               // 436: quorate.api.v1.VmStartResponse
+	(*VmControlRequest)(nil),              // 437: quorate.api.v1.VmControlRequest
+	(*VmControlResponse)(nil),             // 438: quorate.api.v1.VmControlResponse
+	(*GuestDetails)(nil),                  // 439: quorate.api.v1.GuestDetails
+	(*VmStopRequest)(nil),                 // 440: quorate.api.v1.VmStopRequest
+	(*VmStopResponse)(nil),                // 441: quorate.api.v1.VmStopResponse
+	(*VmSaveRequest)(nil),                 // 442: quorate.api.v1.VmSaveRequest
+	(*VmSaveResponse)(nil),                // 443: quorate.api.v1.VmSaveResponse
+	(*PeerInfo)(nil),                      // 444: quorate.api.v1.PeerInfo
+	(*PeerEnrollRequest)(nil),             // 445: quorate.api.v1.PeerEnrollRequest
+	(*PeerEnrollResponse)(nil),            // 446: quorate.api.v1.PeerEnrollResponse
+	(*PeerAddRequest)(nil),                // 447: quorate.api.v1.PeerAddRequest
+	(*PeerSetRequest)(nil),                // 448: quorate.api.v1.PeerSetRequest
+	(*PeerRequest)(nil),                   // 449: quorate.api.v1.PeerRequest
+	(*ReplicaInfo)(nil),                   // 450: quorate.api.v1.ReplicaInfo
+	(*ReplicaListRequest)(nil),            // 451: quorate.api.v1.ReplicaListRequest
+	(*ReplicaListResponse)(nil),           // 452: quorate.api.v1.ReplicaListResponse
+	(*ReplicaRequest)(nil),                // 453: quorate.api.v1.ReplicaRequest
+	(*ReplicaPointInfo)(nil),              // 454: quorate.api.v1.ReplicaPointInfo
+	(*ReplicaPointsResponse)(nil),         // 455: quorate.api.v1.ReplicaPointsResponse
+	(*ReplicaEnableRequest)(nil),          // 456: quorate.api.v1.ReplicaEnableRequest
+	(*ReplicaFailoverRequest)(nil),        // 457: quorate.api.v1.ReplicaFailoverRequest
+	(*ReplicaFailoverCheckResponse)(nil),  // 458: quorate.api.v1.ReplicaFailoverCheckResponse
+	(*FailoverNote)(nil),                  // 459: quorate.api.v1.FailoverNote
+	(*ReplicaTestRequest)(nil),            // 460: quorate.api.v1.ReplicaTestRequest
+	(*ReplicaUpdate)(nil),                 // 461: quorate.api.v1.ReplicaUpdate
+	(*CheckpointInfo)(nil),                // 462: quorate.api.v1.CheckpointInfo
+	(*CheckpointListRequest)(nil),         // 463: quorate.api.v1.CheckpointListRequest
+	(*CheckpointListResponse)(nil),        // 464: quorate.api.v1.CheckpointListResponse
+	(*CheckpointCreateRequest)(nil),       // 465: quorate.api.v1.CheckpointCreateRequest
+	(*CheckpointRevertRequest)(nil),       // 466: quorate.api.v1.CheckpointRevertRequest
+	(*CheckpointRevertResponse)(nil),      // 467: quorate.api.v1.CheckpointRevertResponse
+	(*CheckpointDeleteRequest)(nil),       // 468: quorate.api.v1.CheckpointDeleteRequest
+	(*CheckpointDeleteResponse)(nil),      // 469: quorate.api.v1.CheckpointDeleteResponse
+	(*VmDiscardStateRequest)(nil),         // 470: quorate.api.v1.VmDiscardStateRequest
+	(*VmDiscardStateResponse)(nil),        // 471: quorate.api.v1.VmDiscardStateResponse
+	(*VmMoveRequest)(nil),                 // 472: quorate.api.v1.VmMoveRequest
+	(*VmMoveResponse)(nil),                // 473: quorate.api.v1.VmMoveResponse
+	(*VmMediumRequest)(nil),               // 474: quorate.api.v1.VmMediumRequest
+	(*VmMediumResponse)(nil),              // 475: quorate.api.v1.VmMediumResponse
+	(*VmChangeRequest)(nil),               // 476: quorate.api.v1.VmChangeRequest
+	(*VmSet)(nil),                         // 477: quorate.api.v1.VmSet
+	(*VmSetHardware)(nil),                 // 478: quorate.api.v1.VmSetHardware
+	(*SecureBootCertificates)(nil),        // 479: quorate.api.v1.SecureBootCertificates
+	(*VmTags)(nil),                        // 480: quorate.api.v1.VmTags
+	(*VmDiskAdd)(nil),                     // 481: quorate.api.v1.VmDiskAdd
+	(*VmDiskSet)(nil),                     // 482: quorate.api.v1.VmDiskSet
+	(*VmDiskGrow)(nil),                    // 483: quorate.api.v1.VmDiskGrow
+	(*VmDiskRemove)(nil),                  // 484: quorate.api.v1.VmDiskRemove
+	(*VmCardAdd)(nil),                     // 485: quorate.api.v1.VmCardAdd
+	(*VmCardSet)(nil),                     // 486: quorate.api.v1.VmCardSet
+	(*VmCardRemove)(nil),                  // 487: quorate.api.v1.VmCardRemove
+	(*VmChangeResponse)(nil),              // 488: quorate.api.v1.VmChangeResponse
+	(*VmDifference)(nil),                  // 489: quorate.api.v1.VmDifference
+	(*VmDiskInfo)(nil),                    // 490: quorate.api.v1.VmDiskInfo
+	(*VmCardInfo)(nil),                    // 491: quorate.api.v1.VmCardInfo
+	(*MediumInfo)(nil),                    // 492: quorate.api.v1.MediumInfo
+	(*MediaAddRequest)(nil),               // 493: quorate.api.v1.MediaAddRequest
+	(*MediumStart)(nil),                   // 494: quorate.api.v1.MediumStart
+	(*MediumEnd)(nil),                     // 495: quorate.api.v1.MediumEnd
+	(*MediaAddResponse)(nil),              // 496: quorate.api.v1.MediaAddResponse
+	(*UploadInfo)(nil),                    // 497: quorate.api.v1.UploadInfo
+	(*UploadWriteRequest)(nil),            // 498: quorate.api.v1.UploadWriteRequest
+	(*UploadFinishRequest)(nil),           // 499: quorate.api.v1.UploadFinishRequest
+	(*UploadListRequest)(nil),             // 500: quorate.api.v1.UploadListRequest
+	(*UploadListResponse)(nil),            // 501: quorate.api.v1.UploadListResponse
+	(*UploadCancelRequest)(nil),           // 502: quorate.api.v1.UploadCancelRequest
+	(*UploadCancelResponse)(nil),          // 503: quorate.api.v1.UploadCancelResponse
+	(*MediaListRequest)(nil),              // 504: quorate.api.v1.MediaListRequest
+	(*MediaListResponse)(nil),             // 505: quorate.api.v1.MediaListResponse
+	(*MediaRemoveRequest)(nil),            // 506: quorate.api.v1.MediaRemoveRequest
+	(*MediaRemoveResponse)(nil),           // 507: quorate.api.v1.MediaRemoveResponse
+	(*VmScreenshotRequest)(nil),           // 508: quorate.api.v1.VmScreenshotRequest
+	(*VmScreenshotResponse)(nil),          // 509: quorate.api.v1.VmScreenshotResponse
+	(*VmSendKeysRequest)(nil),             // 510: quorate.api.v1.VmSendKeysRequest
+	(*VmSendKeysResponse)(nil),            // 511: quorate.api.v1.VmSendKeysResponse
+	(*VmShowRequest)(nil),                 // 512: quorate.api.v1.VmShowRequest
+	(*VmShowResponse)(nil),                // 513: quorate.api.v1.VmShowResponse
+	(*Chunk)(nil),                         // 514: quorate.api.v1.Chunk
+	(*QuickMigrateRequest)(nil),           // 515: quorate.api.v1.QuickMigrateRequest
+	(*LiveMigrateRequest)(nil),            // 516: quorate.api.v1.LiveMigrateRequest
+	(*MigrationOptions)(nil),              // 517: quorate.api.v1.MigrationOptions
+	(*MigrationFactsRequest)(nil),         // 518: quorate.api.v1.MigrationFactsRequest
+	(*MigrationFactsResponse)(nil),        // 519: quorate.api.v1.MigrationFactsResponse
+	(*CpuVerdict)(nil),                    // 520: quorate.api.v1.CpuVerdict
+	(*MigrationCheckRequest)(nil),         // 521: quorate.api.v1.MigrationCheckRequest
+	(*MigrationCheckResponse)(nil),        // 522: quorate.api.v1.MigrationCheckResponse
+	(*MigrationFinding)(nil),              // 523: quorate.api.v1.MigrationFinding
+	(*MigrationListRequest)(nil),          // 524: quorate.api.v1.MigrationListRequest
+	(*MigrationListResponse)(nil),         // 525: quorate.api.v1.MigrationListResponse
+	(*MigrationCancelRequest)(nil),        // 526: quorate.api.v1.MigrationCancelRequest
+	(*MigrationCancelResponse)(nil),       // 527: quorate.api.v1.MigrationCancelResponse
+	(*MigrationSettings)(nil),             // 528: quorate.api.v1.MigrationSettings
+	(*MigrationSetRequest)(nil),           // 529: quorate.api.v1.MigrationSetRequest
+	(*MigrationSetResponse)(nil),          // 530: quorate.api.v1.MigrationSetResponse
+	(*MigrationUpdate)(nil),               // 531: quorate.api.v1.MigrationUpdate
+	(*EventAddRequest)(nil),               // 532: quorate.api.v1.EventAddRequest
+	(*EventAddResponse)(nil),              // 533: quorate.api.v1.EventAddResponse
+	(*LogCollectRequest)(nil),             // 534: quorate.api.v1.LogCollectRequest
+	(*LogPiece)(nil),                      // 535: quorate.api.v1.LogPiece
+	(*EventsRequest)(nil),                 // 536: quorate.api.v1.EventsRequest
+	(*Event)(nil),                         // 537: quorate.api.v1.Event
+	(*CheckpointRevertCheckResponse)(nil), // 538: quorate.api.v1.CheckpointRevertCheckResponse
+	(*TrashEntry)(nil),                    // 539: quorate.api.v1.TrashEntry
+	(*TrashListRequest)(nil),              // 540: quorate.api.v1.TrashListRequest
+	(*TrashListResponse)(nil),             // 541: quorate.api.v1.TrashListResponse
+	(*TrashRestoreRequest)(nil),           // 542: quorate.api.v1.TrashRestoreRequest
+	(*TrashRestoreResponse)(nil),          // 543: quorate.api.v1.TrashRestoreResponse
+	(*TrashEmptyRequest)(nil),             // 544: quorate.api.v1.TrashEmptyRequest
+	(*TrashEmptyResponse)(nil),            // 545: quorate.api.v1.TrashEmptyResponse
+	(*TrashSetRequest)(nil),               // 546: quorate.api.v1.TrashSetRequest
+	(*TrashSetResponse)(nil),              // 547: quorate.api.v1.TrashSetResponse
+	nil,                                   // 548: quorate.api.v1.NodeDescription.DisksEntry
+	nil,                                   // 549: quorate.api.v1.ProbedInterface.DivertedEntry
+	nil,                                   // 550: quorate.api.v1.LoadResponse.MachinesEntry
+	nil,                                   // 551: quorate.api.v1.LoadResponse.TrafficEntry
+	nil,                                   // 552: quorate.api.v1.FenceInfo.OptionsEntry
+	nil,                                   // 553: quorate.api.v1.FenceSetRequest.OptionsEntry
+	nil,                                   // 554: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	nil,                                   // 555: quorate.api.v1.SignInReportRequest.UsedStepsEntry
+	nil,                                   // 556: quorate.api.v1.ResourceInfo.SettingsEntry
+	nil,                                   // 557: quorate.api.v1.ResourceSetRequest.SettingsEntry
+	nil,                                   // 558: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	nil,                                   // 559: quorate.api.v1.MigrationFactsResponse.FilesEntry
+	(*messagepb.Message)(nil),             // 560: quorate.Message
+	(*descriptorpb.MessageOptions)(nil),   // 561: google.protobuf.MessageOptions
+	(*descriptorpb.MethodOptions)(nil),    // 562: google.protobuf.MethodOptions
+	(*descriptorpb.FieldOptions)(nil),     // 563: google.protobuf.FieldOptions
 }
 var file_cluster_api_apipb_api_proto_depIdxs = []int32{
-	0,   // 0: quorate.api.v1.NeedsShowResponse.object:type_name -> quorate.api.v1.ObjectInfo
-	0,   // 1: quorate.api.v1.NeedsShowResponse.needed_by:type_name -> quorate.api.v1.ObjectInfo
-	0,   // 2: quorate.api.v1.NeedsShowResponse.needs:type_name -> quorate.api.v1.ObjectInfo
-	10,  // 3: quorate.api.v1.QuotaListResponse.quotas:type_name -> quorate.api.v1.QuotaInfo
-	21,  // 4: quorate.api.v1.NodeDescription.addresses:type_name -> quorate.api.v1.Address
-	27,  // 5: quorate.api.v1.NodeDescription.cpu_models:type_name -> quorate.api.v1.CpuModel
-	25,  // 6: quorate.api.v1.NodeDescription.bridges:type_name -> quorate.api.v1.Bridges
-	227, // 7: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
-	24,  // 8: quorate.api.v1.NodeDescription.fuse_limits:type_name -> quorate.api.v1.FuseLimits
-	520, // 9: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
-	26,  // 10: quorate.api.v1.Bridges.bridges:type_name -> quorate.api.v1.Bridge
-	31,  // 11: quorate.api.v1.JoinRequest.peers:type_name -> quorate.api.v1.Peer
-	33,  // 12: quorate.api.v1.SanDiscoverRequest.chap:type_name -> quorate.api.v1.Chap
-	36,  // 13: quorate.api.v1.SanDiscoverResponse.targets:type_name -> quorate.api.v1.SanTarget
-	37,  // 14: quorate.api.v1.SanTarget.luns:type_name -> quorate.api.v1.Lun
-	33,  // 15: quorate.api.v1.SanLoginRequest.chap:type_name -> quorate.api.v1.Chap
-	36,  // 16: quorate.api.v1.SanLoginResponse.targets:type_name -> quorate.api.v1.SanTarget
-	36,  // 17: quorate.api.v1.SanListResponse.targets:type_name -> quorate.api.v1.SanTarget
-	52,  // 18: quorate.api.v1.ReachResponse.results:type_name -> quorate.api.v1.Reached
-	61,  // 19: quorate.api.v1.SurveyResponse.time:type_name -> quorate.api.v1.TimeSource
-	62,  // 20: quorate.api.v1.SurveyResponse.hosts:type_name -> quorate.api.v1.ResolvedHost
-	63,  // 21: quorate.api.v1.SurveyResponse.programs:type_name -> quorate.api.v1.Program
-	56,  // 22: quorate.api.v1.SurveyResponse.bridges:type_name -> quorate.api.v1.SurveyedBridge
-	55,  // 23: quorate.api.v1.SurveyResponse.qemu:type_name -> quorate.api.v1.QemuBuild
-	451, // 24: quorate.api.v1.SurveyResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
-	59,  // 25: quorate.api.v1.ProbeVlansResponse.interfaces:type_name -> quorate.api.v1.ProbedInterface
-	60,  // 26: quorate.api.v1.ProbedInterface.received:type_name -> quorate.api.v1.ReceivedProbes
-	521, // 27: quorate.api.v1.ProbedInterface.diverted:type_name -> quorate.api.v1.ProbedInterface.DivertedEntry
-	503, // 28: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	75,  // 29: quorate.api.v1.ValidateUpdate.check:type_name -> quorate.api.v1.Check
-	76,  // 30: quorate.api.v1.ValidateUpdate.report:type_name -> quorate.api.v1.Report
-	75,  // 31: quorate.api.v1.Report.checks:type_name -> quorate.api.v1.Check
-	80,  // 32: quorate.api.v1.NodeSetRequest.classes:type_name -> quorate.api.v1.ClassList
-	90,  // 33: quorate.api.v1.LoadResponse.used:type_name -> quorate.api.v1.Use
-	522, // 34: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
-	523, // 35: quorate.api.v1.LoadResponse.traffic:type_name -> quorate.api.v1.LoadResponse.TrafficEntry
-	86,  // 36: quorate.api.v1.VmUsageResponse.machines:type_name -> quorate.api.v1.VmUsageInfo
-	90,  // 37: quorate.api.v1.VmUsageInfo.use:type_name -> quorate.api.v1.Use
-	83,  // 38: quorate.api.v1.VmUsageInfo.traffic:type_name -> quorate.api.v1.VmTraffic
-	89,  // 39: quorate.api.v1.VmInventoryResponse.machines:type_name -> quorate.api.v1.VmInventoryEntry
-	532, // 40: quorate.api.v1.UpdateInfo.coded_why:type_name -> quorate.Message
-	532, // 41: quorate.api.v1.UpdateInfo.coded_waits:type_name -> quorate.Message
-	95,  // 42: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
-	99,  // 43: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
-	82,  // 44: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
-	102, // 45: quorate.api.v1.BalanceRunResponse.moves:type_name -> quorate.api.v1.BalanceMove
-	532, // 46: quorate.api.v1.BalanceMove.coded_why:type_name -> quorate.Message
-	532, // 47: quorate.api.v1.BalanceMove.coded_refused:type_name -> quorate.Message
-	97,  // 48: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
-	102, // 49: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
-	110, // 50: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
-	532, // 51: quorate.api.v1.DrainItem.coded_why:type_name -> quorate.Message
-	532, // 52: quorate.api.v1.DrainInfo.coded_waits:type_name -> quorate.Message
-	524, // 53: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
-	114, // 54: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
-	525, // 55: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
-	120, // 56: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
-	121, // 57: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
-	129, // 58: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
-	133, // 59: quorate.api.v1.BackupTargetSettings.archive:type_name -> quorate.api.v1.BackupArchive
-	132, // 60: quorate.api.v1.BackupTargetListResponse.targets:type_name -> quorate.api.v1.BackupTargetInfo
-	134, // 61: quorate.api.v1.BackupTargetAddRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
-	134, // 62: quorate.api.v1.BackupTargetSetRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
-	143, // 63: quorate.api.v1.BackupScheduleListResponse.schedules:type_name -> quorate.api.v1.BackupScheduleInfo
-	532, // 64: quorate.api.v1.BackupReportResponse.coded_summary:type_name -> quorate.Message
-	532, // 65: quorate.api.v1.BackupStanding.coded_failed:type_name -> quorate.Message
-	152, // 66: quorate.api.v1.BackupStatusResponse.machines:type_name -> quorate.api.v1.BackupStanding
-	532, // 67: quorate.api.v1.BackupJobInfo.coded_reason:type_name -> quorate.Message
-	159, // 68: quorate.api.v1.TaskListResponse.tasks:type_name -> quorate.api.v1.TaskInfo
-	532, // 69: quorate.api.v1.TaskInfo.coded_detail:type_name -> quorate.Message
-	532, // 70: quorate.api.v1.TaskInfo.coded_reason:type_name -> quorate.Message
-	155, // 71: quorate.api.v1.BackupJobsResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
-	155, // 72: quorate.api.v1.BackupProgressResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
-	532, // 73: quorate.api.v1.BackupPointInfo.coded_warning:type_name -> quorate.Message
-	532, // 74: quorate.api.v1.BackupPointInfo.coded_damage:type_name -> quorate.Message
-	168, // 75: quorate.api.v1.BackupPointInfo.disks:type_name -> quorate.api.v1.BackupDiskInfo
-	532, // 76: quorate.api.v1.BackupPointInfo.coded_retained:type_name -> quorate.Message
-	167, // 77: quorate.api.v1.BackupListResponse.points:type_name -> quorate.api.v1.BackupPointInfo
-	171, // 78: quorate.api.v1.BackupShowRequest.point:type_name -> quorate.api.v1.BackupChoice
-	171, // 79: quorate.api.v1.BackupFetchRequest.point:type_name -> quorate.api.v1.BackupChoice
-	167, // 80: quorate.api.v1.BackupFetchResponse.point:type_name -> quorate.api.v1.BackupPointInfo
-	171, // 81: quorate.api.v1.BackupRemoveRequest.point:type_name -> quorate.api.v1.BackupChoice
-	171, // 82: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
-	171, // 83: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
-	182, // 84: quorate.api.v1.BackupRestoreRequest.start:type_name -> quorate.api.v1.EarlyStart
-	408, // 85: quorate.api.v1.BackupRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
-	171, // 86: quorate.api.v1.BackupAttachRequest.point:type_name -> quorate.api.v1.BackupChoice
-	167, // 87: quorate.api.v1.BackupAttachResponse.point:type_name -> quorate.api.v1.BackupPointInfo
-	167, // 88: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
-	532, // 89: quorate.api.v1.BackupUpdate.coded_warning:type_name -> quorate.Message
-	120, // 90: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
-	196, // 91: quorate.api.v1.ShutdownResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
-	199, // 92: quorate.api.v1.ShutdownPlanResponse.waves:type_name -> quorate.api.v1.ShutdownWave
-	202, // 93: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	313, // 94: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	314, // 95: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	317, // 96: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
-	319, // 97: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
-	320, // 98: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
-	324, // 99: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
-	350, // 100: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
-	233, // 101: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
-	227, // 102: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
-	202, // 103: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	349, // 104: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
-	342, // 105: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
-	94,  // 106: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
-	152, // 107: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
-	424, // 108: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	418, // 109: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	212, // 110: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
-	211, // 111: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
-	196, // 112: quorate.api.v1.StatusResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
-	208, // 113: quorate.api.v1.StatusResponse.unconfirmed:type_name -> quorate.api.v1.NoticeInfo
-	208, // 114: quorate.api.v1.StatusResponse.setup:type_name -> quorate.api.v1.NoticeInfo
-	207, // 115: quorate.api.v1.StatusResponse.promises:type_name -> quorate.api.v1.PromiseInfo
-	209, // 116: quorate.api.v1.StatusResponse.findings:type_name -> quorate.api.v1.FindingInfo
-	210, // 117: quorate.api.v1.StatusResponse.acknowledgements:type_name -> quorate.api.v1.AcknowledgementInfo
-	532, // 118: quorate.api.v1.PromiseInfo.coded_text:type_name -> quorate.Message
-	532, // 119: quorate.api.v1.NoticeInfo.coded_text:type_name -> quorate.Message
-	532, // 120: quorate.api.v1.FindingInfo.coded_reason:type_name -> quorate.Message
-	532, // 121: quorate.api.v1.ProblemInfo.coded_text:type_name -> quorate.Message
-	210, // 122: quorate.api.v1.ProblemInfo.acknowledged:type_name -> quorate.api.v1.AcknowledgementInfo
-	215, // 123: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
-	215, // 124: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
-	214, // 125: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
-	214, // 126: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
-	324, // 127: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	349, // 128: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
-	349, // 129: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
-	324, // 130: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
-	532, // 131: quorate.api.v1.ExplainResponse.coded_why:type_name -> quorate.Message
-	223, // 132: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
-	532, // 133: quorate.api.v1.ExplainResponse.coded_notes:type_name -> quorate.Message
-	532, // 134: quorate.api.v1.NodeVerdict.coded_why:type_name -> quorate.Message
-	226, // 135: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
-	532, // 136: quorate.api.v1.PlanResponse.coded_quorum:type_name -> quorate.Message
-	532, // 137: quorate.api.v1.PlanItem.coded_why:type_name -> quorate.Message
-	228, // 138: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
-	532, // 139: quorate.api.v1.VirtualNetworkNode.coded_lacks:type_name -> quorate.Message
-	526, // 140: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	227, // 141: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
-	532, // 142: quorate.api.v1.NetworkInfo.coded_detail:type_name -> quorate.Message
-	234, // 143: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
-	313, // 144: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	240, // 145: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
-	241, // 146: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
-	253, // 147: quorate.api.v1.UserAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	253, // 148: quorate.api.v1.AccountInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	254, // 149: quorate.api.v1.AccountListResponse.accounts:type_name -> quorate.api.v1.AccountInfo
-	253, // 150: quorate.api.v1.AccountAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	253, // 151: quorate.api.v1.AccountSetRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	254, // 152: quorate.api.v1.OwnAccountResponse.account:type_name -> quorate.api.v1.AccountInfo
-	249, // 153: quorate.api.v1.LoginResponse.access:type_name -> quorate.api.v1.ConfigExportResponse
-	270, // 154: quorate.api.v1.DirectoryInfo.groups:type_name -> quorate.api.v1.DirectoryGroupInfo
-	253, // 155: quorate.api.v1.DirectoryGroupInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	269, // 156: quorate.api.v1.DirectoryListResponse.directories:type_name -> quorate.api.v1.DirectoryInfo
-	269, // 157: quorate.api.v1.DirectorySetRequest.directory:type_name -> quorate.api.v1.DirectoryInfo
-	253, // 158: quorate.api.v1.DirectoryGrantRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	253, // 159: quorate.api.v1.DirectoryLookupResponse.grants:type_name -> quorate.api.v1.GrantInfo
-	281, // 160: quorate.api.v1.DirectoryCheckResponse.results:type_name -> quorate.api.v1.DirectoryCheckResult
-	287, // 161: quorate.api.v1.SessionListResponse.sessions:type_name -> quorate.api.v1.SessionInfo
-	527, // 162: quorate.api.v1.SignInReportRequest.used_steps:type_name -> quorate.api.v1.SignInReportRequest.UsedStepsEntry
-	299, // 163: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
-	253, // 164: quorate.api.v1.AdministratorInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	308, // 165: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
-	309, // 166: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
-	233, // 167: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
-	316, // 168: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
-	532, // 169: quorate.api.v1.QuorumInfo.coded_why:type_name -> quorate.Message
-	315, // 170: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
-	532, // 171: quorate.api.v1.Vote.coded_why:type_name -> quorate.Message
-	21,  // 172: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
-	532, // 173: quorate.api.v1.NodeInfo.coded_reason:type_name -> quorate.Message
-	111, // 174: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
-	318, // 175: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
-	322, // 176: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
-	321, // 177: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
-	532, // 178: quorate.api.v1.VolumeUnmapInfo.coded_fault:type_name -> quorate.Message
-	532, // 179: quorate.api.v1.VolumeOnNode.coded_reason:type_name -> quorate.Message
-	323, // 180: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
-	532, // 181: quorate.api.v1.GroupInfo.coded_detail:type_name -> quorate.Message
-	337, // 182: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
-	327, // 183: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
-	325, // 184: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
-	532, // 185: quorate.api.v1.GroupInfo.coded_merge_fault:type_name -> quorate.Message
-	413, // 186: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
-	532, // 187: quorate.api.v1.GroupInfo.coded_machine_type_fault:type_name -> quorate.Message
-	326, // 188: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
-	532, // 189: quorate.api.v1.WatchInfo.coded_detail:type_name -> quorate.Message
-	528, // 190: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
-	532, // 191: quorate.api.v1.ResourceInfo.coded_detail:type_name -> quorate.Message
-	324, // 192: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	324, // 193: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	529, // 194: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
-	333, // 195: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
-	324, // 196: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	532, // 197: quorate.api.v1.ResourceSetResponse.coded_notes:type_name -> quorate.Message
-	341, // 198: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
-	342, // 199: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
-	532, // 200: quorate.api.v1.ShortageInfo.coded_text:type_name -> quorate.Message
-	345, // 201: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
-	532, // 202: quorate.api.v1.FailoverInfo.coded_reason:type_name -> quorate.Message
-	346, // 203: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
-	347, // 204: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
-	348, // 205: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
-	532, // 206: quorate.api.v1.FailoverProofInfo.coded_text:type_name -> quorate.Message
-	532, // 207: quorate.api.v1.RuleInfo.coded_broken:type_name -> quorate.Message
-	314, // 208: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	319, // 209: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
-	320, // 210: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	363, // 211: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
-	320, // 212: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	320, // 213: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	320, // 214: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	0,   // 215: quorate.api.v1.CsvRemoveResponse.contents:type_name -> quorate.api.v1.ObjectInfo
-	380, // 216: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
-	320, // 217: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	320, // 218: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	387, // 219: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	386, // 220: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	390, // 221: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
-	387, // 222: quorate.api.v1.VmImportRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	182, // 223: quorate.api.v1.VmImportRequest.start:type_name -> quorate.api.v1.EarlyStart
-	408, // 224: quorate.api.v1.VmImportRequest.place:type_name -> quorate.api.v1.StartPlace
-	392, // 225: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
-	393, // 226: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
-	408, // 227: quorate.api.v1.VmAddRequest.place:type_name -> quorate.api.v1.StartPlace
-	324, // 228: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
-	386, // 229: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	408, // 230: quorate.api.v1.VmStartRequest.place:type_name -> quorate.api.v1.StartPlace
-	324, // 231: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
-	532, // 232: quorate.api.v1.VmStartResponse.coded_why:type_name -> quorate.Message
-	532, // 233: quorate.api.v1.VmStartResponse.coded_warning:type_name -> quorate.Message
-	324, // 234: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
-	324, // 235: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
-	324, // 236: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	532, // 237: quorate.api.v1.PeerInfo.coded_silent:type_name -> quorate.Message
-	532, // 238: quorate.api.v1.ReplicaInfo.coded_detail:type_name -> quorate.Message
-	424, // 239: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	418, // 240: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	428, // 241: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
-	182, // 242: quorate.api.v1.ReplicaFailoverRequest.start:type_name -> quorate.api.v1.EarlyStart
-	182, // 243: quorate.api.v1.ReplicaTestRequest.start:type_name -> quorate.api.v1.EarlyStart
-	532, // 244: quorate.api.v1.ReplicaUpdate.coded_step:type_name -> quorate.Message
-	428, // 245: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
-	324, // 246: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
-	434, // 247: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
-	324, // 248: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
-	324, // 249: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	324, // 250: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	449, // 251: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
-	453, // 252: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
-	454, // 253: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
-	455, // 254: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
-	456, // 255: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
-	457, // 256: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
-	458, // 257: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
-	459, // 258: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
-	452, // 259: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
-	450, // 260: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
-	461, // 261: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
-	466, // 262: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
-	467, // 263: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
-	464, // 264: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	469, // 265: quorate.api.v1.UploadListResponse.uploads:type_name -> quorate.api.v1.UploadInfo
-	464, // 266: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
-	464, // 267: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	324, // 268: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
-	462, // 269: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
-	463, // 270: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
-	461, // 271: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
-	451, // 272: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
-	489, // 273: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	492, // 274: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
-	530, // 275: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	531, // 276: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
-	495, // 277: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
-	532, // 278: quorate.api.v1.MigrationFinding.coded_text:type_name -> quorate.Message
-	503, // 279: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	489, // 280: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
-	489, // 281: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	500, // 282: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
-	532, // 283: quorate.api.v1.MigrationUpdate.coded_reason:type_name -> quorate.Message
-	532, // 284: quorate.api.v1.MigrationUpdate.coded_waits:type_name -> quorate.Message
-	532, // 285: quorate.api.v1.MigrationUpdate.coded_carriage:type_name -> quorate.Message
-	532, // 286: quorate.api.v1.MigrationUpdate.coded_note:type_name -> quorate.Message
-	532, // 287: quorate.api.v1.Event.coded_text:type_name -> quorate.Message
-	532, // 288: quorate.api.v1.CheckpointRevertCheckResponse.coded_not_kept:type_name -> quorate.Message
-	511, // 289: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
-	408, // 290: quorate.api.v1.TrashRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
-	511, // 291: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
-	532, // 292: quorate.api.v1.TrashRestoreResponse.coded_warnings:type_name -> quorate.Message
-	532, // 293: quorate.api.v1.TrashRestoreResponse.coded_not_kept:type_name -> quorate.Message
-	511, // 294: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
-	90,  // 295: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
-	83,  // 296: quorate.api.v1.LoadResponse.TrafficEntry.value:type_name -> quorate.api.v1.VmTraffic
-	533, // 297: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
-	533, // 298: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
-	533, // 299: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
-	17,  // 300: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
-	19,  // 301: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
-	267, // 302: quorate.api.v1.LoginService.Login:input_type -> quorate.api.v1.LoginRequest
-	255, // 303: quorate.api.v1.AccountService.AccountList:input_type -> quorate.api.v1.AccountListRequest
-	257, // 304: quorate.api.v1.AccountService.AccountAdd:input_type -> quorate.api.v1.AccountAddRequest
-	258, // 305: quorate.api.v1.AccountService.AccountSet:input_type -> quorate.api.v1.AccountSetRequest
-	259, // 306: quorate.api.v1.AccountService.AccountRemove:input_type -> quorate.api.v1.AccountRemoveRequest
-	261, // 307: quorate.api.v1.AccountService.OwnAccount:input_type -> quorate.api.v1.OwnAccountRequest
-	263, // 308: quorate.api.v1.AccountService.OwnPasswordSet:input_type -> quorate.api.v1.OwnPasswordSetRequest
-	265, // 309: quorate.api.v1.AccountService.OwnSecondFactorSet:input_type -> quorate.api.v1.OwnSecondFactorSetRequest
-	271, // 310: quorate.api.v1.AccountService.DirectoryList:input_type -> quorate.api.v1.DirectoryListRequest
-	273, // 311: quorate.api.v1.AccountService.DirectorySet:input_type -> quorate.api.v1.DirectorySetRequest
-	274, // 312: quorate.api.v1.AccountService.DirectoryRemove:input_type -> quorate.api.v1.DirectoryRemoveRequest
-	276, // 313: quorate.api.v1.AccountService.DirectoryGrant:input_type -> quorate.api.v1.DirectoryGrantRequest
-	277, // 314: quorate.api.v1.AccountService.DirectoryLookup:input_type -> quorate.api.v1.DirectoryLookupRequest
-	279, // 315: quorate.api.v1.AccountService.DirectoryCheck:input_type -> quorate.api.v1.DirectoryCheckRequest
-	273, // 316: quorate.api.v1.AccountService.DirectoryProbe:input_type -> quorate.api.v1.DirectorySetRequest
-	282, // 317: quorate.api.v1.AccountService.SignInPolicyShow:input_type -> quorate.api.v1.SignInPolicyShowRequest
-	283, // 318: quorate.api.v1.AccountService.SignInPolicySet:input_type -> quorate.api.v1.SignInPolicySetRequest
-	285, // 319: quorate.api.v1.AccountService.SessionList:input_type -> quorate.api.v1.SessionListRequest
-	288, // 320: quorate.api.v1.AccountService.SessionEnd:input_type -> quorate.api.v1.SessionEndRequest
-	289, // 321: quorate.api.v1.AccountService.SignInReport:input_type -> quorate.api.v1.SignInReportRequest
-	22,  // 322: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
-	28,  // 323: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
-	30,  // 324: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
-	34,  // 325: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
-	38,  // 326: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
-	40,  // 327: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
-	42,  // 328: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
-	44,  // 329: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
-	46,  // 330: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
-	50,  // 331: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
-	53,  // 332: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
-	57,  // 333: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
-	48,  // 334: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
-	64,  // 335: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
-	81,  // 336: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
-	66,  // 337: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
-	490, // 338: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
-	493, // 339: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
-	361, // 340: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
-	374, // 341: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
-	376, // 342: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
-	370, // 343: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
-	188, // 344: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
-	130, // 345: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
-	165, // 346: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
-	141, // 347: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
-	302, // 348: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
-	304, // 349: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
-	180, // 350: quorate.api.v1.NodeService.ImportRead:input_type -> quorate.api.v1.ImportReadRequest
-	71,  // 351: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
-	73,  // 352: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
-	77,  // 353: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
-	78,  // 354: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
-	79,  // 355: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
-	106, // 356: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
-	108, // 357: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
-	112, // 358: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
-	190, // 359: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
-	115, // 360: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
-	117, // 361: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
-	118, // 362: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
-	186, // 363: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
-	192, // 364: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
-	194, // 365: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
-	197, // 366: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
-	200, // 367: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
-	203, // 368: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
-	213, // 369: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
-	328, // 370: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
-	330, // 371: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
-	332, // 372: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
-	335, // 373: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
-	217, // 374: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
-	219, // 375: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
-	221, // 376: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
-	224, // 377: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
-	338, // 378: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
-	339, // 379: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
-	96,  // 380: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
-	97,  // 381: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
-	100, // 382: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
-	103, // 383: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
-	91,  // 384: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
-	92,  // 385: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
-	93,  // 386: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
-	343, // 387: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
-	205, // 388: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
-	351, // 389: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
-	352, // 390: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
-	355, // 391: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
-	357, // 392: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
-	359, // 393: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
-	361, // 394: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
-	383, // 395: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
-	364, // 396: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
-	372, // 397: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
-	366, // 398: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
-	378, // 399: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
-	368, // 400: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
-	381, // 401: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
-	385, // 402: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
-	389, // 403: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
-	394, // 404: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
-	396, // 405: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
-	398, // 406: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
-	400, // 407: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
-	402, // 408: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
-	404, // 409: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
-	406, // 410: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
-	409, // 411: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
-	414, // 412: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
-	411, // 413: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
-	416, // 414: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
-	442, // 415: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
-	419, // 416: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
-	421, // 417: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
-	422, // 418: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
-	423, // 419: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
-	423, // 420: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
-	425, // 421: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
-	427, // 422: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
-	430, // 423: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
-	427, // 424: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
-	427, // 425: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
-	431, // 426: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
-	432, // 427: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
-	435, // 428: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
-	437, // 429: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
-	438, // 430: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
-	438, // 431: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
-	512, // 432: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
-	514, // 433: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
-	516, // 434: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
-	518, // 435: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
-	440, // 436: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
-	444, // 437: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
-	484, // 438: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
-	446, // 439: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
-	448, // 440: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
-	465, // 441: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
-	476, // 442: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
-	478, // 443: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
-	480, // 444: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
-	482, // 445: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
-	68,  // 446: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
-	486, // 447: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
-	486, // 448: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
-	488, // 449: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
-	487, // 450: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
-	493, // 451: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
-	496, // 452: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
-	498, // 453: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
-	501, // 454: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
-	156, // 455: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
-	158, // 456: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
-	158, // 457: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
-	122, // 458: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
-	124, // 459: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
-	125, // 460: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
-	127, // 461: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
-	135, // 462: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
-	137, // 463: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
-	138, // 464: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
-	139, // 465: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
-	144, // 466: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
-	146, // 467: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
-	150, // 468: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
-	153, // 469: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
-	160, // 470: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
-	161, // 471: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
-	163, // 472: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
-	169, // 473: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
-	172, // 474: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
-	173, // 475: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
-	175, // 476: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
-	176, // 477: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
-	177, // 478: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
-	183, // 479: quorate.api.v1.ClusterService.BackupUnlock:input_type -> quorate.api.v1.BackupUnlockRequest
-	178, // 480: quorate.api.v1.ClusterService.BackupAttach:input_type -> quorate.api.v1.BackupAttachRequest
-	147, // 481: quorate.api.v1.ClusterService.BackupReport:input_type -> quorate.api.v1.BackupReportRequest
-	148, // 482: quorate.api.v1.ClusterService.BackupReportSet:input_type -> quorate.api.v1.BackupReportSetRequest
-	508, // 483: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
-	504, // 484: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
-	506, // 485: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
-	311, // 486: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
-	229, // 487: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
-	231, // 488: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
-	235, // 489: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
-	237, // 490: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
-	238, // 491: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
-	242, // 492: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
-	244, // 493: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
-	246, // 494: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
-	247, // 495: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
-	248, // 496: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
-	250, // 497: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
-	251, // 498: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
-	291, // 499: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
-	293, // 500: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
-	295, // 501: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
-	297, // 502: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
-	300, // 503: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
-	306, // 504: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
-	310, // 505: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
-	87,  // 506: quorate.api.v1.InventoryService.VmInventory:input_type -> quorate.api.v1.VmInventoryRequest
-	84,  // 507: quorate.api.v1.InventoryService.VmUsage:input_type -> quorate.api.v1.VmUsageRequest
-	466, // 508: quorate.api.v1.UploadService.UploadBegin:input_type -> quorate.api.v1.MediumStart
-	470, // 509: quorate.api.v1.UploadService.UploadWrite:input_type -> quorate.api.v1.UploadWriteRequest
-	471, // 510: quorate.api.v1.UploadService.UploadFinish:input_type -> quorate.api.v1.UploadFinishRequest
-	472, // 511: quorate.api.v1.UploadService.UploadList:input_type -> quorate.api.v1.UploadListRequest
-	474, // 512: quorate.api.v1.UploadService.UploadCancel:input_type -> quorate.api.v1.UploadCancelRequest
-	1,   // 513: quorate.api.v1.RemovalService.NeedsShow:input_type -> quorate.api.v1.NeedsShowRequest
-	3,   // 514: quorate.api.v1.RemovalService.DiskRemove:input_type -> quorate.api.v1.DiskRemoveRequest
-	5,   // 515: quorate.api.v1.RemovalService.SanLogout:input_type -> quorate.api.v1.SanLogoutRequest
-	7,   // 516: quorate.api.v1.HealthService.ProblemAcknowledge:input_type -> quorate.api.v1.ProblemAcknowledgeRequest
-	8,   // 517: quorate.api.v1.HealthService.ProblemUnacknowledge:input_type -> quorate.api.v1.ProblemUnacknowledgeRequest
-	11,  // 518: quorate.api.v1.QuotaService.QuotaList:input_type -> quorate.api.v1.QuotaListRequest
-	13,  // 519: quorate.api.v1.QuotaService.QuotaSet:input_type -> quorate.api.v1.QuotaSetRequest
-	14,  // 520: quorate.api.v1.QuotaService.QuotaRemove:input_type -> quorate.api.v1.QuotaRemoveRequest
-	18,  // 521: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
-	20,  // 522: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
-	268, // 523: quorate.api.v1.LoginService.Login:output_type -> quorate.api.v1.LoginResponse
-	256, // 524: quorate.api.v1.AccountService.AccountList:output_type -> quorate.api.v1.AccountListResponse
-	254, // 525: quorate.api.v1.AccountService.AccountAdd:output_type -> quorate.api.v1.AccountInfo
-	254, // 526: quorate.api.v1.AccountService.AccountSet:output_type -> quorate.api.v1.AccountInfo
-	260, // 527: quorate.api.v1.AccountService.AccountRemove:output_type -> quorate.api.v1.AccountRemoveResponse
-	262, // 528: quorate.api.v1.AccountService.OwnAccount:output_type -> quorate.api.v1.OwnAccountResponse
-	264, // 529: quorate.api.v1.AccountService.OwnPasswordSet:output_type -> quorate.api.v1.OwnPasswordSetResponse
-	266, // 530: quorate.api.v1.AccountService.OwnSecondFactorSet:output_type -> quorate.api.v1.OwnSecondFactorSetResponse
-	272, // 531: quorate.api.v1.AccountService.DirectoryList:output_type -> quorate.api.v1.DirectoryListResponse
-	269, // 532: quorate.api.v1.AccountService.DirectorySet:output_type -> quorate.api.v1.DirectoryInfo
-	275, // 533: quorate.api.v1.AccountService.DirectoryRemove:output_type -> quorate.api.v1.DirectoryRemoveResponse
-	269, // 534: quorate.api.v1.AccountService.DirectoryGrant:output_type -> quorate.api.v1.DirectoryInfo
-	278, // 535: quorate.api.v1.AccountService.DirectoryLookup:output_type -> quorate.api.v1.DirectoryLookupResponse
-	280, // 536: quorate.api.v1.AccountService.DirectoryCheck:output_type -> quorate.api.v1.DirectoryCheckResponse
-	280, // 537: quorate.api.v1.AccountService.DirectoryProbe:output_type -> quorate.api.v1.DirectoryCheckResponse
-	284, // 538: quorate.api.v1.AccountService.SignInPolicyShow:output_type -> quorate.api.v1.SignInPolicyInfo
-	284, // 539: quorate.api.v1.AccountService.SignInPolicySet:output_type -> quorate.api.v1.SignInPolicyInfo
-	286, // 540: quorate.api.v1.AccountService.SessionList:output_type -> quorate.api.v1.SessionListResponse
-	286, // 541: quorate.api.v1.AccountService.SessionEnd:output_type -> quorate.api.v1.SessionListResponse
-	290, // 542: quorate.api.v1.AccountService.SignInReport:output_type -> quorate.api.v1.SignInReportResponse
-	23,  // 543: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
-	29,  // 544: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
-	32,  // 545: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
-	35,  // 546: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
-	39,  // 547: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
-	41,  // 548: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
-	43,  // 549: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
-	45,  // 550: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
-	47,  // 551: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
-	51,  // 552: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
-	54,  // 553: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
-	58,  // 554: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
-	49,  // 555: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
-	65,  // 556: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
-	82,  // 557: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
-	67,  // 558: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
-	491, // 559: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
-	494, // 560: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
-	362, // 561: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
-	375, // 562: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
-	377, // 563: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
-	371, // 564: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
-	189, // 565: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
-	131, // 566: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
-	166, // 567: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
-	142, // 568: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
-	303, // 569: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
-	305, // 570: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
-	181, // 571: quorate.api.v1.NodeService.ImportRead:output_type -> quorate.api.v1.ImportReadResponse
-	72,  // 572: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
-	74,  // 573: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
-	70,  // 574: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
-	70,  // 575: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
-	105, // 576: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
-	107, // 577: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
-	109, // 578: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
-	113, // 579: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
-	191, // 580: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
-	116, // 581: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
-	114, // 582: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
-	119, // 583: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
-	187, // 584: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
-	193, // 585: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
-	195, // 586: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
-	198, // 587: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
-	201, // 588: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
-	204, // 589: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
-	216, // 590: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
-	329, // 591: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
-	331, // 592: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
-	334, // 593: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
-	336, // 594: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
-	218, // 595: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
-	220, // 596: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
-	222, // 597: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
-	225, // 598: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
-	340, // 599: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
-	340, // 600: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
-	98,  // 601: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
-	98,  // 602: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
-	101, // 603: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
-	104, // 604: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
-	94,  // 605: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
-	94,  // 606: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
-	94,  // 607: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
-	344, // 608: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
-	206, // 609: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
-	354, // 610: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
-	353, // 611: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
-	356, // 612: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
-	358, // 613: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
-	360, // 614: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
-	362, // 615: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
-	384, // 616: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
-	365, // 617: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
-	373, // 618: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
-	367, // 619: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
-	379, // 620: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
-	369, // 621: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
-	382, // 622: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
-	388, // 623: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
-	391, // 624: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
-	395, // 625: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
-	397, // 626: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
-	399, // 627: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
-	401, // 628: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
-	403, // 629: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
-	405, // 630: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
-	407, // 631: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
-	410, // 632: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
-	415, // 633: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
-	412, // 634: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
-	417, // 635: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
-	443, // 636: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
-	420, // 637: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
-	418, // 638: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
-	418, // 639: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
-	418, // 640: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
-	418, // 641: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
-	426, // 642: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
-	429, // 643: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
-	424, // 644: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
-	424, // 645: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
-	424, // 646: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
-	433, // 647: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
-	433, // 648: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
-	436, // 649: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
-	434, // 650: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
-	439, // 651: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
-	510, // 652: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
-	513, // 653: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
-	515, // 654: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
-	517, // 655: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
-	519, // 656: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
-	441, // 657: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
-	445, // 658: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
-	485, // 659: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
-	447, // 660: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
-	460, // 661: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
-	468, // 662: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
-	477, // 663: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
-	479, // 664: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
-	481, // 665: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	483, // 666: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
-	69,  // 667: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
-	486, // 668: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
-	486, // 669: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
-	503, // 670: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	503, // 671: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	494, // 672: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
-	497, // 673: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
-	499, // 674: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
-	502, // 675: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
-	157, // 676: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
-	159, // 677: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
-	159, // 678: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
-	123, // 679: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
-	121, // 680: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
-	126, // 681: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
-	128, // 682: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
-	136, // 683: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
-	132, // 684: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
-	132, // 685: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
-	140, // 686: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
-	145, // 687: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
-	143, // 688: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
-	151, // 689: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
-	154, // 690: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
-	162, // 691: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
-	162, // 692: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
-	164, // 693: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
-	170, // 694: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
-	167, // 695: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
-	174, // 696: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
-	167, // 697: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
-	185, // 698: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
-	185, // 699: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
-	184, // 700: quorate.api.v1.ClusterService.BackupUnlock:output_type -> quorate.api.v1.BackupUnlockResponse
-	179, // 701: quorate.api.v1.ClusterService.BackupAttach:output_type -> quorate.api.v1.BackupAttachResponse
-	149, // 702: quorate.api.v1.ClusterService.BackupReport:output_type -> quorate.api.v1.BackupReportResponse
-	149, // 703: quorate.api.v1.ClusterService.BackupReportSet:output_type -> quorate.api.v1.BackupReportResponse
-	509, // 704: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
-	505, // 705: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
-	507, // 706: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
-	312, // 707: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
-	230, // 708: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
-	232, // 709: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
-	236, // 710: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
-	239, // 711: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
-	239, // 712: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
-	243, // 713: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
-	245, // 714: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
-	70,  // 715: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
-	70,  // 716: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
-	249, // 717: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
-	249, // 718: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
-	252, // 719: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
-	292, // 720: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
-	294, // 721: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
-	296, // 722: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
-	298, // 723: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
-	301, // 724: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
-	307, // 725: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
-	70,  // 726: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
-	88,  // 727: quorate.api.v1.InventoryService.VmInventory:output_type -> quorate.api.v1.VmInventoryResponse
-	85,  // 728: quorate.api.v1.InventoryService.VmUsage:output_type -> quorate.api.v1.VmUsageResponse
-	469, // 729: quorate.api.v1.UploadService.UploadBegin:output_type -> quorate.api.v1.UploadInfo
-	469, // 730: quorate.api.v1.UploadService.UploadWrite:output_type -> quorate.api.v1.UploadInfo
-	468, // 731: quorate.api.v1.UploadService.UploadFinish:output_type -> quorate.api.v1.MediaAddResponse
-	473, // 732: quorate.api.v1.UploadService.UploadList:output_type -> quorate.api.v1.UploadListResponse
-	475, // 733: quorate.api.v1.UploadService.UploadCancel:output_type -> quorate.api.v1.UploadCancelResponse
-	2,   // 734: quorate.api.v1.RemovalService.NeedsShow:output_type -> quorate.api.v1.NeedsShowResponse
-	4,   // 735: quorate.api.v1.RemovalService.DiskRemove:output_type -> quorate.api.v1.DiskRemoveResponse
-	6,   // 736: quorate.api.v1.RemovalService.SanLogout:output_type -> quorate.api.v1.SanLogoutResponse
-	212, // 737: quorate.api.v1.HealthService.ProblemAcknowledge:output_type -> quorate.api.v1.ProblemInfo
-	9,   // 738: quorate.api.v1.HealthService.ProblemUnacknowledge:output_type -> quorate.api.v1.ProblemUnacknowledgeResponse
-	12,  // 739: quorate.api.v1.QuotaService.QuotaList:output_type -> quorate.api.v1.QuotaListResponse
-	10,  // 740: quorate.api.v1.QuotaService.QuotaSet:output_type -> quorate.api.v1.QuotaInfo
-	15,  // 741: quorate.api.v1.QuotaService.QuotaRemove:output_type -> quorate.api.v1.QuotaRemoveResponse
-	521, // [521:742] is the sub-list for method output_type
-	300, // [300:521] is the sub-list for method input_type
-	300, // [300:300] is the sub-list for extension type_name
-	297, // [297:300] is the sub-list for extension extendee
-	0,   // [0:297] is the sub-list for field type_name
+	1,   // 0: quorate.api.v1.NeedsShowResponse.object:type_name -> quorate.api.v1.ObjectInfo
+	1,   // 1: quorate.api.v1.NeedsShowResponse.needed_by:type_name -> quorate.api.v1.ObjectInfo
+	1,   // 2: quorate.api.v1.NeedsShowResponse.needs:type_name -> quorate.api.v1.ObjectInfo
+	10,  // 3: quorate.api.v1.VolumeDrainUpdate.items:type_name -> quorate.api.v1.VolumeDrainItem
+	560, // 4: quorate.api.v1.VolumeDrainItem.coded_reason:type_name -> quorate.Message
+	1,   // 5: quorate.api.v1.RecordEntry.objects:type_name -> quorate.api.v1.ObjectInfo
+	560, // 6: quorate.api.v1.RecordEntry.coded_text:type_name -> quorate.Message
+	26,  // 7: quorate.api.v1.RecordInfo.syslog:type_name -> quorate.api.v1.SyslogInfo
+	24,  // 8: quorate.api.v1.RecordInfo.nodes:type_name -> quorate.api.v1.RecordOnNode
+	30,  // 9: quorate.api.v1.SyslogTestResponse.results:type_name -> quorate.api.v1.SyslogTestResult
+	32,  // 10: quorate.api.v1.RecordCopyRequest.have:type_name -> quorate.api.v1.RecordRanges
+	20,  // 11: quorate.api.v1.RecordCopyResponse.entries:type_name -> quorate.api.v1.RecordEntry
+	32,  // 12: quorate.api.v1.RecordCopyResponse.sent:type_name -> quorate.api.v1.RecordRanges
+	35,  // 13: quorate.api.v1.QuotaListResponse.quotas:type_name -> quorate.api.v1.QuotaInfo
+	46,  // 14: quorate.api.v1.NodeDescription.addresses:type_name -> quorate.api.v1.Address
+	52,  // 15: quorate.api.v1.NodeDescription.cpu_models:type_name -> quorate.api.v1.CpuModel
+	50,  // 16: quorate.api.v1.NodeDescription.bridges:type_name -> quorate.api.v1.Bridges
+	253, // 17: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
+	49,  // 18: quorate.api.v1.NodeDescription.fuse_limits:type_name -> quorate.api.v1.FuseLimits
+	548, // 19: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
+	51,  // 20: quorate.api.v1.Bridges.bridges:type_name -> quorate.api.v1.Bridge
+	56,  // 21: quorate.api.v1.JoinRequest.peers:type_name -> quorate.api.v1.Peer
+	58,  // 22: quorate.api.v1.SanDiscoverRequest.chap:type_name -> quorate.api.v1.Chap
+	61,  // 23: quorate.api.v1.SanDiscoverResponse.targets:type_name -> quorate.api.v1.SanTarget
+	62,  // 24: quorate.api.v1.SanTarget.luns:type_name -> quorate.api.v1.Lun
+	58,  // 25: quorate.api.v1.SanLoginRequest.chap:type_name -> quorate.api.v1.Chap
+	61,  // 26: quorate.api.v1.SanLoginResponse.targets:type_name -> quorate.api.v1.SanTarget
+	61,  // 27: quorate.api.v1.SanListResponse.targets:type_name -> quorate.api.v1.SanTarget
+	77,  // 28: quorate.api.v1.ReachResponse.results:type_name -> quorate.api.v1.Reached
+	86,  // 29: quorate.api.v1.SurveyResponse.time:type_name -> quorate.api.v1.TimeSource
+	87,  // 30: quorate.api.v1.SurveyResponse.hosts:type_name -> quorate.api.v1.ResolvedHost
+	88,  // 31: quorate.api.v1.SurveyResponse.programs:type_name -> quorate.api.v1.Program
+	81,  // 32: quorate.api.v1.SurveyResponse.bridges:type_name -> quorate.api.v1.SurveyedBridge
+	80,  // 33: quorate.api.v1.SurveyResponse.qemu:type_name -> quorate.api.v1.QemuBuild
+	479, // 34: quorate.api.v1.SurveyResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
+	84,  // 35: quorate.api.v1.ProbeVlansResponse.interfaces:type_name -> quorate.api.v1.ProbedInterface
+	85,  // 36: quorate.api.v1.ProbedInterface.received:type_name -> quorate.api.v1.ReceivedProbes
+	549, // 37: quorate.api.v1.ProbedInterface.diverted:type_name -> quorate.api.v1.ProbedInterface.DivertedEntry
+	531, // 38: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	100, // 39: quorate.api.v1.ValidateUpdate.check:type_name -> quorate.api.v1.Check
+	101, // 40: quorate.api.v1.ValidateUpdate.report:type_name -> quorate.api.v1.Report
+	100, // 41: quorate.api.v1.Report.checks:type_name -> quorate.api.v1.Check
+	105, // 42: quorate.api.v1.NodeSetRequest.classes:type_name -> quorate.api.v1.ClassList
+	115, // 43: quorate.api.v1.LoadResponse.used:type_name -> quorate.api.v1.Use
+	550, // 44: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
+	551, // 45: quorate.api.v1.LoadResponse.traffic:type_name -> quorate.api.v1.LoadResponse.TrafficEntry
+	111, // 46: quorate.api.v1.VmUsageResponse.machines:type_name -> quorate.api.v1.VmUsageInfo
+	115, // 47: quorate.api.v1.VmUsageInfo.use:type_name -> quorate.api.v1.Use
+	108, // 48: quorate.api.v1.VmUsageInfo.traffic:type_name -> quorate.api.v1.VmTraffic
+	114, // 49: quorate.api.v1.VmInventoryResponse.machines:type_name -> quorate.api.v1.VmInventoryEntry
+	560, // 50: quorate.api.v1.UpdateInfo.coded_why:type_name -> quorate.Message
+	560, // 51: quorate.api.v1.UpdateInfo.coded_waits:type_name -> quorate.Message
+	120, // 52: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
+	124, // 53: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
+	107, // 54: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
+	127, // 55: quorate.api.v1.BalanceRunResponse.moves:type_name -> quorate.api.v1.BalanceMove
+	560, // 56: quorate.api.v1.BalanceMove.coded_why:type_name -> quorate.Message
+	560, // 57: quorate.api.v1.BalanceMove.coded_refused:type_name -> quorate.Message
+	122, // 58: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
+	127, // 59: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
+	135, // 60: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
+	560, // 61: quorate.api.v1.DrainItem.coded_why:type_name -> quorate.Message
+	560, // 62: quorate.api.v1.DrainInfo.coded_waits:type_name -> quorate.Message
+	552, // 63: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
+	139, // 64: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
+	553, // 65: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
+	145, // 66: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
+	146, // 67: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
+	155, // 68: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
+	159, // 69: quorate.api.v1.BackupTargetSettings.archive:type_name -> quorate.api.v1.BackupArchive
+	158, // 70: quorate.api.v1.BackupTargetListResponse.targets:type_name -> quorate.api.v1.BackupTargetInfo
+	160, // 71: quorate.api.v1.BackupTargetAddRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
+	160, // 72: quorate.api.v1.BackupTargetSetRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
+	169, // 73: quorate.api.v1.BackupScheduleListResponse.schedules:type_name -> quorate.api.v1.BackupScheduleInfo
+	560, // 74: quorate.api.v1.BackupReportResponse.coded_summary:type_name -> quorate.Message
+	560, // 75: quorate.api.v1.BackupStanding.coded_failed:type_name -> quorate.Message
+	178, // 76: quorate.api.v1.BackupStatusResponse.machines:type_name -> quorate.api.v1.BackupStanding
+	560, // 77: quorate.api.v1.BackupJobInfo.coded_reason:type_name -> quorate.Message
+	185, // 78: quorate.api.v1.TaskListResponse.tasks:type_name -> quorate.api.v1.TaskInfo
+	560, // 79: quorate.api.v1.TaskInfo.coded_detail:type_name -> quorate.Message
+	560, // 80: quorate.api.v1.TaskInfo.coded_reason:type_name -> quorate.Message
+	181, // 81: quorate.api.v1.BackupJobsResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
+	181, // 82: quorate.api.v1.BackupProgressResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
+	560, // 83: quorate.api.v1.BackupPointInfo.coded_warning:type_name -> quorate.Message
+	560, // 84: quorate.api.v1.BackupPointInfo.coded_damage:type_name -> quorate.Message
+	194, // 85: quorate.api.v1.BackupPointInfo.disks:type_name -> quorate.api.v1.BackupDiskInfo
+	560, // 86: quorate.api.v1.BackupPointInfo.coded_retained:type_name -> quorate.Message
+	193, // 87: quorate.api.v1.BackupListResponse.points:type_name -> quorate.api.v1.BackupPointInfo
+	197, // 88: quorate.api.v1.BackupShowRequest.point:type_name -> quorate.api.v1.BackupChoice
+	197, // 89: quorate.api.v1.BackupFetchRequest.point:type_name -> quorate.api.v1.BackupChoice
+	193, // 90: quorate.api.v1.BackupFetchResponse.point:type_name -> quorate.api.v1.BackupPointInfo
+	197, // 91: quorate.api.v1.BackupRemoveRequest.point:type_name -> quorate.api.v1.BackupChoice
+	197, // 92: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
+	197, // 93: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
+	208, // 94: quorate.api.v1.BackupRestoreRequest.start:type_name -> quorate.api.v1.EarlyStart
+	434, // 95: quorate.api.v1.BackupRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
+	197, // 96: quorate.api.v1.BackupAttachRequest.point:type_name -> quorate.api.v1.BackupChoice
+	193, // 97: quorate.api.v1.BackupAttachResponse.point:type_name -> quorate.api.v1.BackupPointInfo
+	193, // 98: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
+	560, // 99: quorate.api.v1.BackupUpdate.coded_warning:type_name -> quorate.Message
+	145, // 100: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
+	222, // 101: quorate.api.v1.ShutdownResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
+	225, // 102: quorate.api.v1.ShutdownPlanResponse.waves:type_name -> quorate.api.v1.ShutdownWave
+	228, // 103: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	339, // 104: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	340, // 105: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	343, // 106: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
+	345, // 107: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
+	346, // 108: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
+	350, // 109: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
+	376, // 110: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
+	259, // 111: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
+	253, // 112: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
+	228, // 113: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	375, // 114: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
+	368, // 115: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
+	119, // 116: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
+	178, // 117: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
+	450, // 118: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	444, // 119: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	238, // 120: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
+	237, // 121: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
+	222, // 122: quorate.api.v1.StatusResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
+	234, // 123: quorate.api.v1.StatusResponse.unconfirmed:type_name -> quorate.api.v1.NoticeInfo
+	234, // 124: quorate.api.v1.StatusResponse.setup:type_name -> quorate.api.v1.NoticeInfo
+	233, // 125: quorate.api.v1.StatusResponse.promises:type_name -> quorate.api.v1.PromiseInfo
+	235, // 126: quorate.api.v1.StatusResponse.findings:type_name -> quorate.api.v1.FindingInfo
+	236, // 127: quorate.api.v1.StatusResponse.acknowledgements:type_name -> quorate.api.v1.AcknowledgementInfo
+	560, // 128: quorate.api.v1.PromiseInfo.coded_text:type_name -> quorate.Message
+	560, // 129: quorate.api.v1.NoticeInfo.coded_text:type_name -> quorate.Message
+	560, // 130: quorate.api.v1.FindingInfo.coded_reason:type_name -> quorate.Message
+	560, // 131: quorate.api.v1.ProblemInfo.coded_text:type_name -> quorate.Message
+	236, // 132: quorate.api.v1.ProblemInfo.acknowledged:type_name -> quorate.api.v1.AcknowledgementInfo
+	241, // 133: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
+	241, // 134: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
+	240, // 135: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
+	240, // 136: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
+	350, // 137: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	375, // 138: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
+	375, // 139: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
+	350, // 140: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
+	560, // 141: quorate.api.v1.ExplainResponse.coded_why:type_name -> quorate.Message
+	249, // 142: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
+	560, // 143: quorate.api.v1.ExplainResponse.coded_notes:type_name -> quorate.Message
+	560, // 144: quorate.api.v1.NodeVerdict.coded_why:type_name -> quorate.Message
+	252, // 145: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
+	560, // 146: quorate.api.v1.PlanResponse.coded_quorum:type_name -> quorate.Message
+	560, // 147: quorate.api.v1.PlanItem.coded_why:type_name -> quorate.Message
+	254, // 148: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
+	560, // 149: quorate.api.v1.VirtualNetworkNode.coded_lacks:type_name -> quorate.Message
+	554, // 150: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	253, // 151: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
+	560, // 152: quorate.api.v1.NetworkInfo.coded_detail:type_name -> quorate.Message
+	260, // 153: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
+	339, // 154: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	266, // 155: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
+	267, // 156: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
+	279, // 157: quorate.api.v1.UserAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	279, // 158: quorate.api.v1.AccountInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	280, // 159: quorate.api.v1.AccountListResponse.accounts:type_name -> quorate.api.v1.AccountInfo
+	279, // 160: quorate.api.v1.AccountAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	279, // 161: quorate.api.v1.AccountSetRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	280, // 162: quorate.api.v1.OwnAccountResponse.account:type_name -> quorate.api.v1.AccountInfo
+	275, // 163: quorate.api.v1.LoginResponse.access:type_name -> quorate.api.v1.ConfigExportResponse
+	296, // 164: quorate.api.v1.DirectoryInfo.groups:type_name -> quorate.api.v1.DirectoryGroupInfo
+	279, // 165: quorate.api.v1.DirectoryGroupInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	295, // 166: quorate.api.v1.DirectoryListResponse.directories:type_name -> quorate.api.v1.DirectoryInfo
+	295, // 167: quorate.api.v1.DirectorySetRequest.directory:type_name -> quorate.api.v1.DirectoryInfo
+	279, // 168: quorate.api.v1.DirectoryGrantRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	279, // 169: quorate.api.v1.DirectoryLookupResponse.grants:type_name -> quorate.api.v1.GrantInfo
+	307, // 170: quorate.api.v1.DirectoryCheckResponse.results:type_name -> quorate.api.v1.DirectoryCheckResult
+	313, // 171: quorate.api.v1.SessionListResponse.sessions:type_name -> quorate.api.v1.SessionInfo
+	555, // 172: quorate.api.v1.SignInReportRequest.used_steps:type_name -> quorate.api.v1.SignInReportRequest.UsedStepsEntry
+	325, // 173: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
+	279, // 174: quorate.api.v1.AdministratorInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	334, // 175: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
+	335, // 176: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
+	259, // 177: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
+	342, // 178: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
+	560, // 179: quorate.api.v1.QuorumInfo.coded_why:type_name -> quorate.Message
+	341, // 180: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
+	560, // 181: quorate.api.v1.Vote.coded_why:type_name -> quorate.Message
+	46,  // 182: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
+	560, // 183: quorate.api.v1.NodeInfo.coded_reason:type_name -> quorate.Message
+	136, // 184: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
+	344, // 185: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
+	348, // 186: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
+	347, // 187: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
+	560, // 188: quorate.api.v1.VolumeUnmapInfo.coded_fault:type_name -> quorate.Message
+	560, // 189: quorate.api.v1.VolumeOnNode.coded_reason:type_name -> quorate.Message
+	349, // 190: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
+	560, // 191: quorate.api.v1.GroupInfo.coded_detail:type_name -> quorate.Message
+	363, // 192: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
+	353, // 193: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
+	351, // 194: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
+	560, // 195: quorate.api.v1.GroupInfo.coded_merge_fault:type_name -> quorate.Message
+	439, // 196: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
+	560, // 197: quorate.api.v1.GroupInfo.coded_machine_type_fault:type_name -> quorate.Message
+	352, // 198: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
+	560, // 199: quorate.api.v1.WatchInfo.coded_detail:type_name -> quorate.Message
+	556, // 200: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
+	560, // 201: quorate.api.v1.ResourceInfo.coded_detail:type_name -> quorate.Message
+	350, // 202: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	350, // 203: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	557, // 204: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
+	359, // 205: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
+	350, // 206: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	560, // 207: quorate.api.v1.ResourceSetResponse.coded_notes:type_name -> quorate.Message
+	367, // 208: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
+	368, // 209: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
+	560, // 210: quorate.api.v1.ShortageInfo.coded_text:type_name -> quorate.Message
+	371, // 211: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
+	560, // 212: quorate.api.v1.FailoverInfo.coded_reason:type_name -> quorate.Message
+	372, // 213: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
+	373, // 214: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
+	374, // 215: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
+	560, // 216: quorate.api.v1.FailoverProofInfo.coded_text:type_name -> quorate.Message
+	560, // 217: quorate.api.v1.RuleInfo.coded_broken:type_name -> quorate.Message
+	340, // 218: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	345, // 219: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
+	346, // 220: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	389, // 221: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
+	346, // 222: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	346, // 223: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	346, // 224: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	1,   // 225: quorate.api.v1.CsvRemoveResponse.contents:type_name -> quorate.api.v1.ObjectInfo
+	406, // 226: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
+	346, // 227: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	346, // 228: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	413, // 229: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	412, // 230: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	416, // 231: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
+	413, // 232: quorate.api.v1.VmImportRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	208, // 233: quorate.api.v1.VmImportRequest.start:type_name -> quorate.api.v1.EarlyStart
+	434, // 234: quorate.api.v1.VmImportRequest.place:type_name -> quorate.api.v1.StartPlace
+	418, // 235: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
+	419, // 236: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
+	434, // 237: quorate.api.v1.VmAddRequest.place:type_name -> quorate.api.v1.StartPlace
+	350, // 238: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
+	412, // 239: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	434, // 240: quorate.api.v1.VmStartRequest.place:type_name -> quorate.api.v1.StartPlace
+	350, // 241: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
+	560, // 242: quorate.api.v1.VmStartResponse.coded_why:type_name -> quorate.Message
+	560, // 243: quorate.api.v1.VmStartResponse.coded_warning:type_name -> quorate.Message
+	350, // 244: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
+	350, // 245: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
+	350, // 246: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	560, // 247: quorate.api.v1.PeerInfo.coded_silent:type_name -> quorate.Message
+	560, // 248: quorate.api.v1.ReplicaInfo.coded_detail:type_name -> quorate.Message
+	450, // 249: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	444, // 250: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	454, // 251: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
+	208, // 252: quorate.api.v1.ReplicaFailoverRequest.start:type_name -> quorate.api.v1.EarlyStart
+	459, // 253: quorate.api.v1.ReplicaFailoverCheckResponse.notes:type_name -> quorate.api.v1.FailoverNote
+	560, // 254: quorate.api.v1.FailoverNote.coded_text:type_name -> quorate.Message
+	208, // 255: quorate.api.v1.ReplicaTestRequest.start:type_name -> quorate.api.v1.EarlyStart
+	560, // 256: quorate.api.v1.ReplicaUpdate.coded_step:type_name -> quorate.Message
+	454, // 257: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
+	350, // 258: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
+	462, // 259: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
+	350, // 260: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
+	350, // 261: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	350, // 262: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	477, // 263: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
+	481, // 264: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
+	482, // 265: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
+	483, // 266: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
+	484, // 267: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
+	485, // 268: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
+	486, // 269: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
+	487, // 270: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
+	480, // 271: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
+	478, // 272: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
+	489, // 273: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
+	494, // 274: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
+	495, // 275: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
+	492, // 276: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	497, // 277: quorate.api.v1.UploadListResponse.uploads:type_name -> quorate.api.v1.UploadInfo
+	492, // 278: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
+	492, // 279: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	350, // 280: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
+	490, // 281: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
+	491, // 282: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
+	489, // 283: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
+	479, // 284: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
+	517, // 285: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	520, // 286: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
+	558, // 287: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	559, // 288: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
+	523, // 289: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
+	560, // 290: quorate.api.v1.MigrationFinding.coded_text:type_name -> quorate.Message
+	531, // 291: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	517, // 292: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
+	517, // 293: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	528, // 294: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
+	560, // 295: quorate.api.v1.MigrationUpdate.coded_reason:type_name -> quorate.Message
+	560, // 296: quorate.api.v1.MigrationUpdate.coded_waits:type_name -> quorate.Message
+	560, // 297: quorate.api.v1.MigrationUpdate.coded_carriage:type_name -> quorate.Message
+	560, // 298: quorate.api.v1.MigrationUpdate.coded_note:type_name -> quorate.Message
+	560, // 299: quorate.api.v1.Event.coded_text:type_name -> quorate.Message
+	560, // 300: quorate.api.v1.CheckpointRevertCheckResponse.coded_not_kept:type_name -> quorate.Message
+	539, // 301: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
+	434, // 302: quorate.api.v1.TrashRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
+	539, // 303: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
+	560, // 304: quorate.api.v1.TrashRestoreResponse.coded_warnings:type_name -> quorate.Message
+	560, // 305: quorate.api.v1.TrashRestoreResponse.coded_not_kept:type_name -> quorate.Message
+	539, // 306: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
+	115, // 307: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
+	108, // 308: quorate.api.v1.LoadResponse.TrafficEntry.value:type_name -> quorate.api.v1.VmTraffic
+	561, // 309: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
+	561, // 310: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
+	561, // 311: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
+	562, // 312: quorate.api.v1.effect:extendee -> google.protobuf.MethodOptions
+	563, // 313: quorate.api.v1.dry_run:extendee -> google.protobuf.FieldOptions
+	0,   // 314: quorate.api.v1.effect:type_name -> quorate.api.v1.Effect
+	42,  // 315: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
+	44,  // 316: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
+	293, // 317: quorate.api.v1.LoginService.Login:input_type -> quorate.api.v1.LoginRequest
+	281, // 318: quorate.api.v1.AccountService.AccountList:input_type -> quorate.api.v1.AccountListRequest
+	283, // 319: quorate.api.v1.AccountService.AccountAdd:input_type -> quorate.api.v1.AccountAddRequest
+	284, // 320: quorate.api.v1.AccountService.AccountSet:input_type -> quorate.api.v1.AccountSetRequest
+	285, // 321: quorate.api.v1.AccountService.AccountRemove:input_type -> quorate.api.v1.AccountRemoveRequest
+	287, // 322: quorate.api.v1.AccountService.OwnAccount:input_type -> quorate.api.v1.OwnAccountRequest
+	289, // 323: quorate.api.v1.AccountService.OwnPasswordSet:input_type -> quorate.api.v1.OwnPasswordSetRequest
+	291, // 324: quorate.api.v1.AccountService.OwnSecondFactorSet:input_type -> quorate.api.v1.OwnSecondFactorSetRequest
+	297, // 325: quorate.api.v1.AccountService.DirectoryList:input_type -> quorate.api.v1.DirectoryListRequest
+	299, // 326: quorate.api.v1.AccountService.DirectorySet:input_type -> quorate.api.v1.DirectorySetRequest
+	300, // 327: quorate.api.v1.AccountService.DirectoryRemove:input_type -> quorate.api.v1.DirectoryRemoveRequest
+	302, // 328: quorate.api.v1.AccountService.DirectoryGrant:input_type -> quorate.api.v1.DirectoryGrantRequest
+	303, // 329: quorate.api.v1.AccountService.DirectoryLookup:input_type -> quorate.api.v1.DirectoryLookupRequest
+	305, // 330: quorate.api.v1.AccountService.DirectoryCheck:input_type -> quorate.api.v1.DirectoryCheckRequest
+	299, // 331: quorate.api.v1.AccountService.DirectoryProbe:input_type -> quorate.api.v1.DirectorySetRequest
+	308, // 332: quorate.api.v1.AccountService.SignInPolicyShow:input_type -> quorate.api.v1.SignInPolicyShowRequest
+	309, // 333: quorate.api.v1.AccountService.SignInPolicySet:input_type -> quorate.api.v1.SignInPolicySetRequest
+	311, // 334: quorate.api.v1.AccountService.SessionList:input_type -> quorate.api.v1.SessionListRequest
+	314, // 335: quorate.api.v1.AccountService.SessionEnd:input_type -> quorate.api.v1.SessionEndRequest
+	315, // 336: quorate.api.v1.AccountService.SignInReport:input_type -> quorate.api.v1.SignInReportRequest
+	47,  // 337: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
+	53,  // 338: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
+	55,  // 339: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
+	59,  // 340: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
+	63,  // 341: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
+	65,  // 342: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
+	67,  // 343: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
+	69,  // 344: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
+	71,  // 345: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
+	75,  // 346: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
+	78,  // 347: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
+	82,  // 348: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
+	73,  // 349: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
+	89,  // 350: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
+	106, // 351: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
+	91,  // 352: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
+	518, // 353: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
+	521, // 354: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
+	387, // 355: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
+	400, // 356: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
+	402, // 357: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
+	396, // 358: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
+	214, // 359: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
+	156, // 360: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
+	191, // 361: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
+	167, // 362: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
+	328, // 363: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
+	330, // 364: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
+	206, // 365: quorate.api.v1.NodeService.ImportRead:input_type -> quorate.api.v1.ImportReadRequest
+	96,  // 366: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
+	98,  // 367: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
+	102, // 368: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
+	103, // 369: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
+	104, // 370: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
+	131, // 371: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
+	133, // 372: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
+	137, // 373: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
+	216, // 374: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
+	140, // 375: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
+	142, // 376: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
+	143, // 377: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
+	212, // 378: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
+	218, // 379: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
+	220, // 380: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
+	223, // 381: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
+	226, // 382: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
+	229, // 383: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
+	239, // 384: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
+	354, // 385: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
+	356, // 386: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
+	358, // 387: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
+	361, // 388: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
+	243, // 389: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
+	245, // 390: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
+	247, // 391: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
+	250, // 392: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
+	364, // 393: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
+	365, // 394: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
+	121, // 395: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
+	122, // 396: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
+	125, // 397: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
+	128, // 398: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
+	116, // 399: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
+	117, // 400: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
+	118, // 401: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
+	369, // 402: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
+	231, // 403: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
+	377, // 404: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
+	378, // 405: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
+	381, // 406: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
+	383, // 407: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
+	385, // 408: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
+	387, // 409: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
+	409, // 410: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
+	390, // 411: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
+	398, // 412: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
+	392, // 413: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
+	404, // 414: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
+	394, // 415: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
+	407, // 416: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
+	411, // 417: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
+	415, // 418: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
+	420, // 419: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
+	422, // 420: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
+	424, // 421: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
+	426, // 422: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
+	428, // 423: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
+	430, // 424: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
+	432, // 425: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
+	435, // 426: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
+	440, // 427: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
+	437, // 428: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
+	442, // 429: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
+	470, // 430: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
+	445, // 431: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
+	447, // 432: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
+	448, // 433: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
+	449, // 434: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
+	449, // 435: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
+	451, // 436: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
+	453, // 437: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
+	456, // 438: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
+	453, // 439: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
+	453, // 440: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
+	457, // 441: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
+	460, // 442: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
+	463, // 443: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
+	465, // 444: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
+	466, // 445: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
+	466, // 446: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
+	540, // 447: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
+	542, // 448: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
+	544, // 449: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
+	546, // 450: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
+	468, // 451: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
+	472, // 452: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
+	512, // 453: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
+	474, // 454: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
+	476, // 455: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
+	493, // 456: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
+	504, // 457: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
+	506, // 458: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
+	508, // 459: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
+	510, // 460: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
+	93,  // 461: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
+	514, // 462: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
+	514, // 463: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
+	516, // 464: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
+	515, // 465: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
+	521, // 466: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
+	524, // 467: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
+	526, // 468: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
+	529, // 469: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
+	182, // 470: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
+	184, // 471: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
+	184, // 472: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
+	147, // 473: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
+	149, // 474: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
+	151, // 475: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
+	153, // 476: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
+	161, // 477: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
+	163, // 478: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
+	164, // 479: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
+	165, // 480: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
+	170, // 481: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
+	172, // 482: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
+	176, // 483: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
+	179, // 484: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
+	186, // 485: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
+	187, // 486: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
+	189, // 487: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
+	195, // 488: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
+	198, // 489: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
+	199, // 490: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
+	201, // 491: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
+	202, // 492: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
+	203, // 493: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
+	209, // 494: quorate.api.v1.ClusterService.BackupUnlock:input_type -> quorate.api.v1.BackupUnlockRequest
+	204, // 495: quorate.api.v1.ClusterService.BackupAttach:input_type -> quorate.api.v1.BackupAttachRequest
+	173, // 496: quorate.api.v1.ClusterService.BackupReport:input_type -> quorate.api.v1.BackupReportRequest
+	174, // 497: quorate.api.v1.ClusterService.BackupReportSet:input_type -> quorate.api.v1.BackupReportSetRequest
+	536, // 498: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
+	532, // 499: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
+	534, // 500: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
+	337, // 501: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
+	255, // 502: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
+	257, // 503: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
+	261, // 504: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
+	263, // 505: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
+	264, // 506: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
+	268, // 507: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
+	270, // 508: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
+	272, // 509: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
+	273, // 510: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
+	274, // 511: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
+	276, // 512: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
+	277, // 513: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
+	317, // 514: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
+	319, // 515: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
+	321, // 516: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
+	323, // 517: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
+	326, // 518: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
+	332, // 519: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
+	336, // 520: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
+	112, // 521: quorate.api.v1.InventoryService.VmInventory:input_type -> quorate.api.v1.VmInventoryRequest
+	109, // 522: quorate.api.v1.InventoryService.VmUsage:input_type -> quorate.api.v1.VmUsageRequest
+	494, // 523: quorate.api.v1.UploadService.UploadBegin:input_type -> quorate.api.v1.MediumStart
+	498, // 524: quorate.api.v1.UploadService.UploadWrite:input_type -> quorate.api.v1.UploadWriteRequest
+	499, // 525: quorate.api.v1.UploadService.UploadFinish:input_type -> quorate.api.v1.UploadFinishRequest
+	500, // 526: quorate.api.v1.UploadService.UploadList:input_type -> quorate.api.v1.UploadListRequest
+	502, // 527: quorate.api.v1.UploadService.UploadCancel:input_type -> quorate.api.v1.UploadCancelRequest
+	2,   // 528: quorate.api.v1.RemovalService.NeedsShow:input_type -> quorate.api.v1.NeedsShowRequest
+	4,   // 529: quorate.api.v1.RemovalService.DiskRemove:input_type -> quorate.api.v1.DiskRemoveRequest
+	15,  // 530: quorate.api.v1.RemovalService.SanLogout:input_type -> quorate.api.v1.SanLogoutRequest
+	6,   // 531: quorate.api.v1.RemovalService.VmDiskMove:input_type -> quorate.api.v1.VmDiskMoveRequest
+	7,   // 532: quorate.api.v1.RemovalService.CsvDrain:input_type -> quorate.api.v1.CsvDrainRequest
+	8,   // 533: quorate.api.v1.RemovalService.PeerMove:input_type -> quorate.api.v1.PeerMoveRequest
+	11,  // 534: quorate.api.v1.RemovalService.VmUseCopy:input_type -> quorate.api.v1.VmUseCopyRequest
+	13,  // 535: quorate.api.v1.RemovalService.CheckpointRename:input_type -> quorate.api.v1.CheckpointRenameRequest
+	17,  // 536: quorate.api.v1.HealthService.ProblemAcknowledge:input_type -> quorate.api.v1.ProblemAcknowledgeRequest
+	18,  // 537: quorate.api.v1.HealthService.ProblemUnacknowledge:input_type -> quorate.api.v1.ProblemUnacknowledgeRequest
+	21,  // 538: quorate.api.v1.RecordService.RecordSearch:input_type -> quorate.api.v1.RecordSearchRequest
+	22,  // 539: quorate.api.v1.RecordService.RecordShow:input_type -> quorate.api.v1.RecordShowRequest
+	25,  // 540: quorate.api.v1.RecordService.RecordSet:input_type -> quorate.api.v1.RecordSetRequest
+	27,  // 541: quorate.api.v1.RecordService.SyslogSet:input_type -> quorate.api.v1.SyslogSetRequest
+	28,  // 542: quorate.api.v1.RecordService.SyslogTest:input_type -> quorate.api.v1.SyslogTestRequest
+	31,  // 543: quorate.api.v1.RecordService.SyslogRemove:input_type -> quorate.api.v1.SyslogRemoveRequest
+	33,  // 544: quorate.api.v1.RecordService.RecordCopy:input_type -> quorate.api.v1.RecordCopyRequest
+	457, // 545: quorate.api.v1.FailoverService.ReplicaFailoverCheck:input_type -> quorate.api.v1.ReplicaFailoverRequest
+	150, // 546: quorate.api.v1.NotificationService.NotifyTargetSet:input_type -> quorate.api.v1.NotifyTargetSetRequest
+	36,  // 547: quorate.api.v1.QuotaService.QuotaList:input_type -> quorate.api.v1.QuotaListRequest
+	38,  // 548: quorate.api.v1.QuotaService.QuotaSet:input_type -> quorate.api.v1.QuotaSetRequest
+	39,  // 549: quorate.api.v1.QuotaService.QuotaRemove:input_type -> quorate.api.v1.QuotaRemoveRequest
+	43,  // 550: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
+	45,  // 551: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
+	294, // 552: quorate.api.v1.LoginService.Login:output_type -> quorate.api.v1.LoginResponse
+	282, // 553: quorate.api.v1.AccountService.AccountList:output_type -> quorate.api.v1.AccountListResponse
+	280, // 554: quorate.api.v1.AccountService.AccountAdd:output_type -> quorate.api.v1.AccountInfo
+	280, // 555: quorate.api.v1.AccountService.AccountSet:output_type -> quorate.api.v1.AccountInfo
+	286, // 556: quorate.api.v1.AccountService.AccountRemove:output_type -> quorate.api.v1.AccountRemoveResponse
+	288, // 557: quorate.api.v1.AccountService.OwnAccount:output_type -> quorate.api.v1.OwnAccountResponse
+	290, // 558: quorate.api.v1.AccountService.OwnPasswordSet:output_type -> quorate.api.v1.OwnPasswordSetResponse
+	292, // 559: quorate.api.v1.AccountService.OwnSecondFactorSet:output_type -> quorate.api.v1.OwnSecondFactorSetResponse
+	298, // 560: quorate.api.v1.AccountService.DirectoryList:output_type -> quorate.api.v1.DirectoryListResponse
+	295, // 561: quorate.api.v1.AccountService.DirectorySet:output_type -> quorate.api.v1.DirectoryInfo
+	301, // 562: quorate.api.v1.AccountService.DirectoryRemove:output_type -> quorate.api.v1.DirectoryRemoveResponse
+	295, // 563: quorate.api.v1.AccountService.DirectoryGrant:output_type -> quorate.api.v1.DirectoryInfo
+	304, // 564: quorate.api.v1.AccountService.DirectoryLookup:output_type -> quorate.api.v1.DirectoryLookupResponse
+	306, // 565: quorate.api.v1.AccountService.DirectoryCheck:output_type -> quorate.api.v1.DirectoryCheckResponse
+	306, // 566: quorate.api.v1.AccountService.DirectoryProbe:output_type -> quorate.api.v1.DirectoryCheckResponse
+	310, // 567: quorate.api.v1.AccountService.SignInPolicyShow:output_type -> quorate.api.v1.SignInPolicyInfo
+	310, // 568: quorate.api.v1.AccountService.SignInPolicySet:output_type -> quorate.api.v1.SignInPolicyInfo
+	312, // 569: quorate.api.v1.AccountService.SessionList:output_type -> quorate.api.v1.SessionListResponse
+	312, // 570: quorate.api.v1.AccountService.SessionEnd:output_type -> quorate.api.v1.SessionListResponse
+	316, // 571: quorate.api.v1.AccountService.SignInReport:output_type -> quorate.api.v1.SignInReportResponse
+	48,  // 572: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
+	54,  // 573: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
+	57,  // 574: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
+	60,  // 575: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
+	64,  // 576: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
+	66,  // 577: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
+	68,  // 578: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
+	70,  // 579: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
+	72,  // 580: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
+	76,  // 581: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
+	79,  // 582: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
+	83,  // 583: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
+	74,  // 584: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
+	90,  // 585: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
+	107, // 586: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
+	92,  // 587: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
+	519, // 588: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
+	522, // 589: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
+	388, // 590: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
+	401, // 591: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
+	403, // 592: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
+	397, // 593: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
+	215, // 594: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
+	157, // 595: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
+	192, // 596: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
+	168, // 597: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
+	329, // 598: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
+	331, // 599: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
+	207, // 600: quorate.api.v1.NodeService.ImportRead:output_type -> quorate.api.v1.ImportReadResponse
+	97,  // 601: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
+	99,  // 602: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
+	95,  // 603: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
+	95,  // 604: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
+	130, // 605: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
+	132, // 606: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
+	134, // 607: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
+	138, // 608: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
+	217, // 609: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
+	141, // 610: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
+	139, // 611: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
+	144, // 612: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
+	213, // 613: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
+	219, // 614: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
+	221, // 615: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
+	224, // 616: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
+	227, // 617: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
+	230, // 618: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
+	242, // 619: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
+	355, // 620: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
+	357, // 621: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
+	360, // 622: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
+	362, // 623: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
+	244, // 624: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
+	246, // 625: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
+	248, // 626: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
+	251, // 627: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
+	366, // 628: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
+	366, // 629: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
+	123, // 630: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
+	123, // 631: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
+	126, // 632: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
+	129, // 633: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
+	119, // 634: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
+	119, // 635: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
+	119, // 636: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
+	370, // 637: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
+	232, // 638: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
+	380, // 639: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
+	379, // 640: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
+	382, // 641: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
+	384, // 642: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
+	386, // 643: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
+	388, // 644: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
+	410, // 645: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
+	391, // 646: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
+	399, // 647: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
+	393, // 648: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
+	405, // 649: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
+	395, // 650: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
+	408, // 651: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
+	414, // 652: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
+	417, // 653: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
+	421, // 654: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
+	423, // 655: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
+	425, // 656: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
+	427, // 657: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
+	429, // 658: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
+	431, // 659: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
+	433, // 660: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
+	436, // 661: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
+	441, // 662: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
+	438, // 663: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
+	443, // 664: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
+	471, // 665: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
+	446, // 666: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
+	444, // 667: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
+	444, // 668: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
+	444, // 669: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
+	444, // 670: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
+	452, // 671: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
+	455, // 672: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
+	450, // 673: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
+	450, // 674: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
+	450, // 675: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
+	461, // 676: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
+	461, // 677: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
+	464, // 678: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
+	462, // 679: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
+	467, // 680: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
+	538, // 681: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
+	541, // 682: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
+	543, // 683: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
+	545, // 684: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
+	547, // 685: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
+	469, // 686: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
+	473, // 687: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
+	513, // 688: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
+	475, // 689: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
+	488, // 690: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
+	496, // 691: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
+	505, // 692: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
+	507, // 693: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
+	509, // 694: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	511, // 695: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
+	94,  // 696: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
+	514, // 697: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
+	514, // 698: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
+	531, // 699: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	531, // 700: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	522, // 701: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
+	525, // 702: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
+	527, // 703: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
+	530, // 704: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
+	183, // 705: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
+	185, // 706: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
+	185, // 707: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
+	148, // 708: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
+	146, // 709: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
+	152, // 710: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
+	154, // 711: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
+	162, // 712: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
+	158, // 713: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
+	158, // 714: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
+	166, // 715: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
+	171, // 716: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
+	169, // 717: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
+	177, // 718: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
+	180, // 719: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
+	188, // 720: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
+	188, // 721: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
+	190, // 722: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
+	196, // 723: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
+	193, // 724: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
+	200, // 725: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
+	193, // 726: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
+	211, // 727: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
+	211, // 728: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
+	210, // 729: quorate.api.v1.ClusterService.BackupUnlock:output_type -> quorate.api.v1.BackupUnlockResponse
+	205, // 730: quorate.api.v1.ClusterService.BackupAttach:output_type -> quorate.api.v1.BackupAttachResponse
+	175, // 731: quorate.api.v1.ClusterService.BackupReport:output_type -> quorate.api.v1.BackupReportResponse
+	175, // 732: quorate.api.v1.ClusterService.BackupReportSet:output_type -> quorate.api.v1.BackupReportResponse
+	537, // 733: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
+	533, // 734: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
+	535, // 735: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
+	338, // 736: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
+	256, // 737: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
+	258, // 738: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
+	262, // 739: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
+	265, // 740: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
+	265, // 741: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
+	269, // 742: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
+	271, // 743: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
+	95,  // 744: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
+	95,  // 745: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
+	275, // 746: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
+	275, // 747: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
+	278, // 748: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
+	318, // 749: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
+	320, // 750: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
+	322, // 751: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
+	324, // 752: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
+	327, // 753: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
+	333, // 754: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
+	95,  // 755: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
+	113, // 756: quorate.api.v1.InventoryService.VmInventory:output_type -> quorate.api.v1.VmInventoryResponse
+	110, // 757: quorate.api.v1.InventoryService.VmUsage:output_type -> quorate.api.v1.VmUsageResponse
+	497, // 758: quorate.api.v1.UploadService.UploadBegin:output_type -> quorate.api.v1.UploadInfo
+	497, // 759: quorate.api.v1.UploadService.UploadWrite:output_type -> quorate.api.v1.UploadInfo
+	496, // 760: quorate.api.v1.UploadService.UploadFinish:output_type -> quorate.api.v1.MediaAddResponse
+	501, // 761: quorate.api.v1.UploadService.UploadList:output_type -> quorate.api.v1.UploadListResponse
+	503, // 762: quorate.api.v1.UploadService.UploadCancel:output_type -> quorate.api.v1.UploadCancelResponse
+	3,   // 763: quorate.api.v1.RemovalService.NeedsShow:output_type -> quorate.api.v1.NeedsShowResponse
+	5,   // 764: quorate.api.v1.RemovalService.DiskRemove:output_type -> quorate.api.v1.DiskRemoveResponse
+	16,  // 765: quorate.api.v1.RemovalService.SanLogout:output_type -> quorate.api.v1.SanLogoutResponse
+	94,  // 766: quorate.api.v1.RemovalService.VmDiskMove:output_type -> quorate.api.v1.StorageUpdate
+	9,   // 767: quorate.api.v1.RemovalService.CsvDrain:output_type -> quorate.api.v1.VolumeDrainUpdate
+	9,   // 768: quorate.api.v1.RemovalService.PeerMove:output_type -> quorate.api.v1.VolumeDrainUpdate
+	12,  // 769: quorate.api.v1.RemovalService.VmUseCopy:output_type -> quorate.api.v1.VmUseCopyResponse
+	14,  // 770: quorate.api.v1.RemovalService.CheckpointRename:output_type -> quorate.api.v1.CheckpointRenameResponse
+	238, // 771: quorate.api.v1.HealthService.ProblemAcknowledge:output_type -> quorate.api.v1.ProblemInfo
+	19,  // 772: quorate.api.v1.HealthService.ProblemUnacknowledge:output_type -> quorate.api.v1.ProblemUnacknowledgeResponse
+	20,  // 773: quorate.api.v1.RecordService.RecordSearch:output_type -> quorate.api.v1.RecordEntry
+	23,  // 774: quorate.api.v1.RecordService.RecordShow:output_type -> quorate.api.v1.RecordInfo
+	23,  // 775: quorate.api.v1.RecordService.RecordSet:output_type -> quorate.api.v1.RecordInfo
+	26,  // 776: quorate.api.v1.RecordService.SyslogSet:output_type -> quorate.api.v1.SyslogInfo
+	29,  // 777: quorate.api.v1.RecordService.SyslogTest:output_type -> quorate.api.v1.SyslogTestResponse
+	26,  // 778: quorate.api.v1.RecordService.SyslogRemove:output_type -> quorate.api.v1.SyslogInfo
+	34,  // 779: quorate.api.v1.RecordService.RecordCopy:output_type -> quorate.api.v1.RecordCopyResponse
+	458, // 780: quorate.api.v1.FailoverService.ReplicaFailoverCheck:output_type -> quorate.api.v1.ReplicaFailoverCheckResponse
+	146, // 781: quorate.api.v1.NotificationService.NotifyTargetSet:output_type -> quorate.api.v1.NotifyInfo
+	37,  // 782: quorate.api.v1.QuotaService.QuotaList:output_type -> quorate.api.v1.QuotaListResponse
+	35,  // 783: quorate.api.v1.QuotaService.QuotaSet:output_type -> quorate.api.v1.QuotaInfo
+	40,  // 784: quorate.api.v1.QuotaService.QuotaRemove:output_type -> quorate.api.v1.QuotaRemoveResponse
+	550, // [550:785] is the sub-list for method output_type
+	315, // [315:550] is the sub-list for method input_type
+	314, // [314:315] is the sub-list for extension type_name
+	309, // [309:314] is the sub-list for extension extendee
+	0,   // [0:309] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_apipb_api_proto_init() }
@@ -39260,26 +41521,29 @@ func file_cluster_api_apipb_api_proto_init() {
 	if File_cluster_api_apipb_api_proto != nil {
 		return
 	}
-	file_cluster_api_apipb_api_proto_msgTypes[13].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[43].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[79].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[97].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[117].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[134].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[146].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[213].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[229].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[235].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[258].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[273].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[24].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[26].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[37].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[67].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[103].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[121].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[141].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[149].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[159].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[171].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[238].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[254].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[260].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[283].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[311].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[332].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[338].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[387].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[422].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[430].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[448].OneofWrappers = []any{
+	file_cluster_api_apipb_api_proto_msgTypes[298].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[308].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[336].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[357].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[363].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[412].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[447].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[455].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[475].OneofWrappers = []any{
 		(*VmChangeRequest_Set)(nil),
 		(*VmChangeRequest_AddDisk)(nil),
 		(*VmChangeRequest_SetDisk)(nil),
@@ -39289,25 +41553,26 @@ func file_cluster_api_apipb_api_proto_init() {
 		(*VmChangeRequest_SetCard)(nil),
 		(*VmChangeRequest_RemoveCard)(nil),
 	}
-	file_cluster_api_apipb_api_proto_msgTypes[449].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[450].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[454].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[458].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[489].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[501].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[518].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[476].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[477].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[481].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[485].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[516].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[528].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[545].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_apipb_api_proto_rawDesc), len(file_cluster_api_apipb_api_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   532,
-			NumExtensions: 3,
-			NumServices:   10,
+			NumEnums:      1,
+			NumMessages:   559,
+			NumExtensions: 5,
+			NumServices:   13,
 		},
 		GoTypes:           file_cluster_api_apipb_api_proto_goTypes,
 		DependencyIndexes: file_cluster_api_apipb_api_proto_depIdxs,
+		EnumInfos:         file_cluster_api_apipb_api_proto_enumTypes,
 		MessageInfos:      file_cluster_api_apipb_api_proto_msgTypes,
 		ExtensionInfos:    file_cluster_api_apipb_api_proto_extTypes,
 	}.Build()

@@ -15,6 +15,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/evidence"
+	"quorate/cluster/internal/record"
 	"quorate/cluster/member"
 )
 
@@ -35,8 +36,8 @@ const (
 type Options struct {
 	// Leads reports whether this node is the leader.
 	Leads func() bool
-	// RecordFaults returns why this node cannot write its record of changes, and why it cannot send that to syslog.
-	RecordFaults func() (record, syslog string)
+	// RecordHealth says whether this node's record of changes works.
+	RecordHealth func() record.Health
 }
 
 type checker struct {

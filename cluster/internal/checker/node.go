@@ -54,9 +54,8 @@ func (c *checker) nodeFindings(s *pb.State) *pb.NodeFindings {
 		found.Certificates = append(found.Certificates, &pb.CertificateCheck{Path: pair[0], UntilMs: got.value, Fault: got.fault.String()})
 		complete = complete && known
 	}
-	if c.RecordFaults != nil {
-		found.RecordFault, found.SyslogFault = c.RecordFaults()
-	}
+	health := c.RecordHealth()
+	found.RecordFault, found.SyslogFault = health.WriteFault.String(), health.SyslogFault
 	if !complete {
 		return nil
 	}

@@ -71,8 +71,3 @@ func OfReplica(r *pb.Replica) *pb.ReplicaCheck {
 	}
 	return r.Check
 }
-
-// InForce reports whether an acknowledgement counts now. One with a date in the future does not, since it could hide a problem for years.
-func InForce(a *pb.Acknowledgement, nowMS int64) bool {
-	return nowMS >= a.AtMs-time.Hour.Milliseconds() && nowMS < a.AtMs+a.ForMs
-}

@@ -269,8 +269,10 @@ func GoesUnchecked(s *pb.State, r *pb.Replica) bool {
 
 func (j *judging) notifications() {
 	for _, t := range sorted(j.s.Notify) {
-		if why := t.Progress.GetFailing(); why != "" {
-			j.add(catalog.NotificationsFail, t.Name, message.Plain(why))
+		if last := cluster.LastNotification(t); last.GetFault() != "" {
+			j.add(catalog.NotificationsFail, t.Name, message.Plain(last.Fault))
+		} else if last == nil && j.reports {
+			j.add(catalog.TargetNeverTried, t.Name, message.Text{})
 		}
 	}
 }

@@ -43,6 +43,12 @@ const (
 	RemovalServiceName = "quorate.api.v1.RemovalService"
 	// HealthServiceName is the fully-qualified name of the HealthService service.
 	HealthServiceName = "quorate.api.v1.HealthService"
+	// RecordServiceName is the fully-qualified name of the RecordService service.
+	RecordServiceName = "quorate.api.v1.RecordService"
+	// FailoverServiceName is the fully-qualified name of the FailoverService service.
+	FailoverServiceName = "quorate.api.v1.FailoverService"
+	// NotificationServiceName is the fully-qualified name of the NotificationService service.
+	NotificationServiceName = "quorate.api.v1.NotificationService"
 	// QuotaServiceName is the fully-qualified name of the QuotaService service.
 	QuotaServiceName = "quorate.api.v1.QuotaService"
 )
@@ -630,12 +636,50 @@ const (
 	// RemovalServiceSanLogoutProcedure is the fully-qualified name of the RemovalService's SanLogout
 	// RPC.
 	RemovalServiceSanLogoutProcedure = "/quorate.api.v1.RemovalService/SanLogout"
+	// RemovalServiceVmDiskMoveProcedure is the fully-qualified name of the RemovalService's VmDiskMove
+	// RPC.
+	RemovalServiceVmDiskMoveProcedure = "/quorate.api.v1.RemovalService/VmDiskMove"
+	// RemovalServiceCsvDrainProcedure is the fully-qualified name of the RemovalService's CsvDrain RPC.
+	RemovalServiceCsvDrainProcedure = "/quorate.api.v1.RemovalService/CsvDrain"
+	// RemovalServicePeerMoveProcedure is the fully-qualified name of the RemovalService's PeerMove RPC.
+	RemovalServicePeerMoveProcedure = "/quorate.api.v1.RemovalService/PeerMove"
+	// RemovalServiceVmUseCopyProcedure is the fully-qualified name of the RemovalService's VmUseCopy
+	// RPC.
+	RemovalServiceVmUseCopyProcedure = "/quorate.api.v1.RemovalService/VmUseCopy"
+	// RemovalServiceCheckpointRenameProcedure is the fully-qualified name of the RemovalService's
+	// CheckpointRename RPC.
+	RemovalServiceCheckpointRenameProcedure = "/quorate.api.v1.RemovalService/CheckpointRename"
 	// HealthServiceProblemAcknowledgeProcedure is the fully-qualified name of the HealthService's
 	// ProblemAcknowledge RPC.
 	HealthServiceProblemAcknowledgeProcedure = "/quorate.api.v1.HealthService/ProblemAcknowledge"
 	// HealthServiceProblemUnacknowledgeProcedure is the fully-qualified name of the HealthService's
 	// ProblemUnacknowledge RPC.
 	HealthServiceProblemUnacknowledgeProcedure = "/quorate.api.v1.HealthService/ProblemUnacknowledge"
+	// RecordServiceRecordSearchProcedure is the fully-qualified name of the RecordService's
+	// RecordSearch RPC.
+	RecordServiceRecordSearchProcedure = "/quorate.api.v1.RecordService/RecordSearch"
+	// RecordServiceRecordShowProcedure is the fully-qualified name of the RecordService's RecordShow
+	// RPC.
+	RecordServiceRecordShowProcedure = "/quorate.api.v1.RecordService/RecordShow"
+	// RecordServiceRecordSetProcedure is the fully-qualified name of the RecordService's RecordSet RPC.
+	RecordServiceRecordSetProcedure = "/quorate.api.v1.RecordService/RecordSet"
+	// RecordServiceSyslogSetProcedure is the fully-qualified name of the RecordService's SyslogSet RPC.
+	RecordServiceSyslogSetProcedure = "/quorate.api.v1.RecordService/SyslogSet"
+	// RecordServiceSyslogTestProcedure is the fully-qualified name of the RecordService's SyslogTest
+	// RPC.
+	RecordServiceSyslogTestProcedure = "/quorate.api.v1.RecordService/SyslogTest"
+	// RecordServiceSyslogRemoveProcedure is the fully-qualified name of the RecordService's
+	// SyslogRemove RPC.
+	RecordServiceSyslogRemoveProcedure = "/quorate.api.v1.RecordService/SyslogRemove"
+	// RecordServiceRecordCopyProcedure is the fully-qualified name of the RecordService's RecordCopy
+	// RPC.
+	RecordServiceRecordCopyProcedure = "/quorate.api.v1.RecordService/RecordCopy"
+	// FailoverServiceReplicaFailoverCheckProcedure is the fully-qualified name of the FailoverService's
+	// ReplicaFailoverCheck RPC.
+	FailoverServiceReplicaFailoverCheckProcedure = "/quorate.api.v1.FailoverService/ReplicaFailoverCheck"
+	// NotificationServiceNotifyTargetSetProcedure is the fully-qualified name of the
+	// NotificationService's NotifyTargetSet RPC.
+	NotificationServiceNotifyTargetSetProcedure = "/quorate.api.v1.NotificationService/NotifyTargetSet"
 	// QuotaServiceQuotaListProcedure is the fully-qualified name of the QuotaService's QuotaList RPC.
 	QuotaServiceQuotaListProcedure = "/quorate.api.v1.QuotaService/QuotaList"
 	// QuotaServiceQuotaSetProcedure is the fully-qualified name of the QuotaService's QuotaSet RPC.
@@ -6987,8 +7031,18 @@ type RemovalServiceClient interface {
 	NeedsShow(context.Context, *connect.Request[apipb.NeedsShowRequest]) (*connect.Response[apipb.NeedsShowResponse], error)
 	// DiskRemove removes a disk that nothing needs from the cluster. Its LUN is not changed, and need not be reachable.
 	DiskRemove(context.Context, *connect.Request[apipb.DiskRemoveRequest]) (*connect.Response[apipb.DiskRemoveResponse], error)
-	// SanLogout forgets this node's logins to a portal that no disk needs. Nodes that are added later do not log in to it.
+	// SanLogout forgets the logins of all nodes that respond to a portal that no disk needs. Nodes that are added later do not log in to it.
 	SanLogout(context.Context, *connect.Request[apipb.SanLogoutRequest]) (*connect.Response[apipb.SanLogoutResponse], error)
+	// VmDiskMove moves one disk of a VM to another volume, and streams its progress until it ends. VmMoveStorage cancels it.
+	VmDiskMove(context.Context, *connect.Request[apipb.VmDiskMoveRequest]) (*connect.ServerStreamForClient[apipb.StorageUpdate], error)
+	// CsvDrain moves everything on a volume to another one, and streams its progress. It is a task, which continues without its caller.
+	CsvDrain(context.Context, *connect.Request[apipb.CsvDrainRequest]) (*connect.ServerStreamForClient[apipb.VolumeDrainUpdate], error)
+	// PeerMove moves the replicas of a peer, with their restore points, to another volume. It is a task like CsvDrain.
+	PeerMove(context.Context, *connect.Request[apipb.PeerMoveRequest]) (*connect.ServerStreamForClient[apipb.VolumeDrainUpdate], error)
+	// VmUseCopy makes a VM of this node use an equal copy of an ISO image or a boot file, without its guest noticing.
+	VmUseCopy(context.Context, *connect.Request[apipb.VmUseCopyRequest]) (*connect.Response[apipb.VmUseCopyResponse], error)
+	// CheckpointRename gives a checkpoint another name.
+	CheckpointRename(context.Context, *connect.Request[apipb.CheckpointRenameRequest]) (*connect.Response[apipb.CheckpointRenameResponse], error)
 }
 
 // NewRemovalServiceClient constructs a client for the quorate.api.v1.RemovalService service. By
@@ -7020,14 +7074,49 @@ func NewRemovalServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(removalServiceMethods.ByName("SanLogout")),
 			connect.WithClientOptions(opts...),
 		),
+		vmDiskMove: connect.NewClient[apipb.VmDiskMoveRequest, apipb.StorageUpdate](
+			httpClient,
+			baseURL+RemovalServiceVmDiskMoveProcedure,
+			connect.WithSchema(removalServiceMethods.ByName("VmDiskMove")),
+			connect.WithClientOptions(opts...),
+		),
+		csvDrain: connect.NewClient[apipb.CsvDrainRequest, apipb.VolumeDrainUpdate](
+			httpClient,
+			baseURL+RemovalServiceCsvDrainProcedure,
+			connect.WithSchema(removalServiceMethods.ByName("CsvDrain")),
+			connect.WithClientOptions(opts...),
+		),
+		peerMove: connect.NewClient[apipb.PeerMoveRequest, apipb.VolumeDrainUpdate](
+			httpClient,
+			baseURL+RemovalServicePeerMoveProcedure,
+			connect.WithSchema(removalServiceMethods.ByName("PeerMove")),
+			connect.WithClientOptions(opts...),
+		),
+		vmUseCopy: connect.NewClient[apipb.VmUseCopyRequest, apipb.VmUseCopyResponse](
+			httpClient,
+			baseURL+RemovalServiceVmUseCopyProcedure,
+			connect.WithSchema(removalServiceMethods.ByName("VmUseCopy")),
+			connect.WithClientOptions(opts...),
+		),
+		checkpointRename: connect.NewClient[apipb.CheckpointRenameRequest, apipb.CheckpointRenameResponse](
+			httpClient,
+			baseURL+RemovalServiceCheckpointRenameProcedure,
+			connect.WithSchema(removalServiceMethods.ByName("CheckpointRename")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // removalServiceClient implements RemovalServiceClient.
 type removalServiceClient struct {
-	needsShow  *connect.Client[apipb.NeedsShowRequest, apipb.NeedsShowResponse]
-	diskRemove *connect.Client[apipb.DiskRemoveRequest, apipb.DiskRemoveResponse]
-	sanLogout  *connect.Client[apipb.SanLogoutRequest, apipb.SanLogoutResponse]
+	needsShow        *connect.Client[apipb.NeedsShowRequest, apipb.NeedsShowResponse]
+	diskRemove       *connect.Client[apipb.DiskRemoveRequest, apipb.DiskRemoveResponse]
+	sanLogout        *connect.Client[apipb.SanLogoutRequest, apipb.SanLogoutResponse]
+	vmDiskMove       *connect.Client[apipb.VmDiskMoveRequest, apipb.StorageUpdate]
+	csvDrain         *connect.Client[apipb.CsvDrainRequest, apipb.VolumeDrainUpdate]
+	peerMove         *connect.Client[apipb.PeerMoveRequest, apipb.VolumeDrainUpdate]
+	vmUseCopy        *connect.Client[apipb.VmUseCopyRequest, apipb.VmUseCopyResponse]
+	checkpointRename *connect.Client[apipb.CheckpointRenameRequest, apipb.CheckpointRenameResponse]
 }
 
 // NeedsShow calls quorate.api.v1.RemovalService.NeedsShow.
@@ -7045,14 +7134,49 @@ func (c *removalServiceClient) SanLogout(ctx context.Context, req *connect.Reque
 	return c.sanLogout.CallUnary(ctx, req)
 }
 
+// VmDiskMove calls quorate.api.v1.RemovalService.VmDiskMove.
+func (c *removalServiceClient) VmDiskMove(ctx context.Context, req *connect.Request[apipb.VmDiskMoveRequest]) (*connect.ServerStreamForClient[apipb.StorageUpdate], error) {
+	return c.vmDiskMove.CallServerStream(ctx, req)
+}
+
+// CsvDrain calls quorate.api.v1.RemovalService.CsvDrain.
+func (c *removalServiceClient) CsvDrain(ctx context.Context, req *connect.Request[apipb.CsvDrainRequest]) (*connect.ServerStreamForClient[apipb.VolumeDrainUpdate], error) {
+	return c.csvDrain.CallServerStream(ctx, req)
+}
+
+// PeerMove calls quorate.api.v1.RemovalService.PeerMove.
+func (c *removalServiceClient) PeerMove(ctx context.Context, req *connect.Request[apipb.PeerMoveRequest]) (*connect.ServerStreamForClient[apipb.VolumeDrainUpdate], error) {
+	return c.peerMove.CallServerStream(ctx, req)
+}
+
+// VmUseCopy calls quorate.api.v1.RemovalService.VmUseCopy.
+func (c *removalServiceClient) VmUseCopy(ctx context.Context, req *connect.Request[apipb.VmUseCopyRequest]) (*connect.Response[apipb.VmUseCopyResponse], error) {
+	return c.vmUseCopy.CallUnary(ctx, req)
+}
+
+// CheckpointRename calls quorate.api.v1.RemovalService.CheckpointRename.
+func (c *removalServiceClient) CheckpointRename(ctx context.Context, req *connect.Request[apipb.CheckpointRenameRequest]) (*connect.Response[apipb.CheckpointRenameResponse], error) {
+	return c.checkpointRename.CallUnary(ctx, req)
+}
+
 // RemovalServiceHandler is an implementation of the quorate.api.v1.RemovalService service.
 type RemovalServiceHandler interface {
 	// NeedsShow lists what needs an object, and what it needs.
 	NeedsShow(context.Context, *connect.Request[apipb.NeedsShowRequest]) (*connect.Response[apipb.NeedsShowResponse], error)
 	// DiskRemove removes a disk that nothing needs from the cluster. Its LUN is not changed, and need not be reachable.
 	DiskRemove(context.Context, *connect.Request[apipb.DiskRemoveRequest]) (*connect.Response[apipb.DiskRemoveResponse], error)
-	// SanLogout forgets this node's logins to a portal that no disk needs. Nodes that are added later do not log in to it.
+	// SanLogout forgets the logins of all nodes that respond to a portal that no disk needs. Nodes that are added later do not log in to it.
 	SanLogout(context.Context, *connect.Request[apipb.SanLogoutRequest]) (*connect.Response[apipb.SanLogoutResponse], error)
+	// VmDiskMove moves one disk of a VM to another volume, and streams its progress until it ends. VmMoveStorage cancels it.
+	VmDiskMove(context.Context, *connect.Request[apipb.VmDiskMoveRequest], *connect.ServerStream[apipb.StorageUpdate]) error
+	// CsvDrain moves everything on a volume to another one, and streams its progress. It is a task, which continues without its caller.
+	CsvDrain(context.Context, *connect.Request[apipb.CsvDrainRequest], *connect.ServerStream[apipb.VolumeDrainUpdate]) error
+	// PeerMove moves the replicas of a peer, with their restore points, to another volume. It is a task like CsvDrain.
+	PeerMove(context.Context, *connect.Request[apipb.PeerMoveRequest], *connect.ServerStream[apipb.VolumeDrainUpdate]) error
+	// VmUseCopy makes a VM of this node use an equal copy of an ISO image or a boot file, without its guest noticing.
+	VmUseCopy(context.Context, *connect.Request[apipb.VmUseCopyRequest]) (*connect.Response[apipb.VmUseCopyResponse], error)
+	// CheckpointRename gives a checkpoint another name.
+	CheckpointRename(context.Context, *connect.Request[apipb.CheckpointRenameRequest]) (*connect.Response[apipb.CheckpointRenameResponse], error)
 }
 
 // NewRemovalServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -7080,6 +7204,36 @@ func NewRemovalServiceHandler(svc RemovalServiceHandler, opts ...connect.Handler
 		connect.WithSchema(removalServiceMethods.ByName("SanLogout")),
 		connect.WithHandlerOptions(opts...),
 	)
+	removalServiceVmDiskMoveHandler := connect.NewServerStreamHandler(
+		RemovalServiceVmDiskMoveProcedure,
+		svc.VmDiskMove,
+		connect.WithSchema(removalServiceMethods.ByName("VmDiskMove")),
+		connect.WithHandlerOptions(opts...),
+	)
+	removalServiceCsvDrainHandler := connect.NewServerStreamHandler(
+		RemovalServiceCsvDrainProcedure,
+		svc.CsvDrain,
+		connect.WithSchema(removalServiceMethods.ByName("CsvDrain")),
+		connect.WithHandlerOptions(opts...),
+	)
+	removalServicePeerMoveHandler := connect.NewServerStreamHandler(
+		RemovalServicePeerMoveProcedure,
+		svc.PeerMove,
+		connect.WithSchema(removalServiceMethods.ByName("PeerMove")),
+		connect.WithHandlerOptions(opts...),
+	)
+	removalServiceVmUseCopyHandler := connect.NewUnaryHandler(
+		RemovalServiceVmUseCopyProcedure,
+		svc.VmUseCopy,
+		connect.WithSchema(removalServiceMethods.ByName("VmUseCopy")),
+		connect.WithHandlerOptions(opts...),
+	)
+	removalServiceCheckpointRenameHandler := connect.NewUnaryHandler(
+		RemovalServiceCheckpointRenameProcedure,
+		svc.CheckpointRename,
+		connect.WithSchema(removalServiceMethods.ByName("CheckpointRename")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/quorate.api.v1.RemovalService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case RemovalServiceNeedsShowProcedure:
@@ -7088,6 +7242,16 @@ func NewRemovalServiceHandler(svc RemovalServiceHandler, opts ...connect.Handler
 			removalServiceDiskRemoveHandler.ServeHTTP(w, r)
 		case RemovalServiceSanLogoutProcedure:
 			removalServiceSanLogoutHandler.ServeHTTP(w, r)
+		case RemovalServiceVmDiskMoveProcedure:
+			removalServiceVmDiskMoveHandler.ServeHTTP(w, r)
+		case RemovalServiceCsvDrainProcedure:
+			removalServiceCsvDrainHandler.ServeHTTP(w, r)
+		case RemovalServicePeerMoveProcedure:
+			removalServicePeerMoveHandler.ServeHTTP(w, r)
+		case RemovalServiceVmUseCopyProcedure:
+			removalServiceVmUseCopyHandler.ServeHTTP(w, r)
+		case RemovalServiceCheckpointRenameProcedure:
+			removalServiceCheckpointRenameHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -7107,6 +7271,26 @@ func (UnimplementedRemovalServiceHandler) DiskRemove(context.Context, *connect.R
 
 func (UnimplementedRemovalServiceHandler) SanLogout(context.Context, *connect.Request[apipb.SanLogoutRequest]) (*connect.Response[apipb.SanLogoutResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RemovalService.SanLogout is not implemented"))
+}
+
+func (UnimplementedRemovalServiceHandler) VmDiskMove(context.Context, *connect.Request[apipb.VmDiskMoveRequest], *connect.ServerStream[apipb.StorageUpdate]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RemovalService.VmDiskMove is not implemented"))
+}
+
+func (UnimplementedRemovalServiceHandler) CsvDrain(context.Context, *connect.Request[apipb.CsvDrainRequest], *connect.ServerStream[apipb.VolumeDrainUpdate]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RemovalService.CsvDrain is not implemented"))
+}
+
+func (UnimplementedRemovalServiceHandler) PeerMove(context.Context, *connect.Request[apipb.PeerMoveRequest], *connect.ServerStream[apipb.VolumeDrainUpdate]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RemovalService.PeerMove is not implemented"))
+}
+
+func (UnimplementedRemovalServiceHandler) VmUseCopy(context.Context, *connect.Request[apipb.VmUseCopyRequest]) (*connect.Response[apipb.VmUseCopyResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RemovalService.VmUseCopy is not implemented"))
+}
+
+func (UnimplementedRemovalServiceHandler) CheckpointRename(context.Context, *connect.Request[apipb.CheckpointRenameRequest]) (*connect.Response[apipb.CheckpointRenameResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RemovalService.CheckpointRename is not implemented"))
 }
 
 // HealthServiceClient is a client for the quorate.api.v1.HealthService service.
@@ -7207,6 +7391,393 @@ func (UnimplementedHealthServiceHandler) ProblemAcknowledge(context.Context, *co
 
 func (UnimplementedHealthServiceHandler) ProblemUnacknowledge(context.Context, *connect.Request[apipb.ProblemUnacknowledgeRequest]) (*connect.Response[apipb.ProblemUnacknowledgeResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.HealthService.ProblemUnacknowledge is not implemented"))
+}
+
+// RecordServiceClient is a client for the quorate.api.v1.RecordService service.
+type RecordServiceClient interface {
+	// RecordSearch sends the entries that match all filters, from this node's copy. It needs no quorum.
+	RecordSearch(context.Context, *connect.Request[apipb.RecordSearchRequest]) (*connect.ServerStreamForClient[apipb.RecordEntry], error)
+	// RecordShow returns the settings of the record, and the state of each node's copy.
+	RecordShow(context.Context, *connect.Request[apipb.RecordShowRequest]) (*connect.Response[apipb.RecordInfo], error)
+	// RecordSet changes how long entries are kept, and how much space they may take.
+	RecordSet(context.Context, *connect.Request[apipb.RecordSetRequest]) (*connect.Response[apipb.RecordInfo], error)
+	// SyslogSet sets or changes the syslog server, after that has accepted a test message.
+	SyslogSet(context.Context, *connect.Request[apipb.SyslogSetRequest]) (*connect.Response[apipb.SyslogInfo], error)
+	// SyslogTest has every node that is up send a test message to the syslog server.
+	SyslogTest(context.Context, *connect.Request[apipb.SyslogTestRequest]) (*connect.Response[apipb.SyslogTestResponse], error)
+	// SyslogRemove stops sending entries to the syslog server.
+	SyslogRemove(context.Context, *connect.Request[apipb.SyslogRemoveRequest]) (*connect.Response[apipb.SyslogInfo], error)
+	// RecordCopy returns entries that another node lacks. It waits a while if there are none.
+	RecordCopy(context.Context, *connect.Request[apipb.RecordCopyRequest]) (*connect.Response[apipb.RecordCopyResponse], error)
+}
+
+// NewRecordServiceClient constructs a client for the quorate.api.v1.RecordService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewRecordServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) RecordServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	recordServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("RecordService").Methods()
+	return &recordServiceClient{
+		recordSearch: connect.NewClient[apipb.RecordSearchRequest, apipb.RecordEntry](
+			httpClient,
+			baseURL+RecordServiceRecordSearchProcedure,
+			connect.WithSchema(recordServiceMethods.ByName("RecordSearch")),
+			connect.WithClientOptions(opts...),
+		),
+		recordShow: connect.NewClient[apipb.RecordShowRequest, apipb.RecordInfo](
+			httpClient,
+			baseURL+RecordServiceRecordShowProcedure,
+			connect.WithSchema(recordServiceMethods.ByName("RecordShow")),
+			connect.WithClientOptions(opts...),
+		),
+		recordSet: connect.NewClient[apipb.RecordSetRequest, apipb.RecordInfo](
+			httpClient,
+			baseURL+RecordServiceRecordSetProcedure,
+			connect.WithSchema(recordServiceMethods.ByName("RecordSet")),
+			connect.WithClientOptions(opts...),
+		),
+		syslogSet: connect.NewClient[apipb.SyslogSetRequest, apipb.SyslogInfo](
+			httpClient,
+			baseURL+RecordServiceSyslogSetProcedure,
+			connect.WithSchema(recordServiceMethods.ByName("SyslogSet")),
+			connect.WithClientOptions(opts...),
+		),
+		syslogTest: connect.NewClient[apipb.SyslogTestRequest, apipb.SyslogTestResponse](
+			httpClient,
+			baseURL+RecordServiceSyslogTestProcedure,
+			connect.WithSchema(recordServiceMethods.ByName("SyslogTest")),
+			connect.WithClientOptions(opts...),
+		),
+		syslogRemove: connect.NewClient[apipb.SyslogRemoveRequest, apipb.SyslogInfo](
+			httpClient,
+			baseURL+RecordServiceSyslogRemoveProcedure,
+			connect.WithSchema(recordServiceMethods.ByName("SyslogRemove")),
+			connect.WithClientOptions(opts...),
+		),
+		recordCopy: connect.NewClient[apipb.RecordCopyRequest, apipb.RecordCopyResponse](
+			httpClient,
+			baseURL+RecordServiceRecordCopyProcedure,
+			connect.WithSchema(recordServiceMethods.ByName("RecordCopy")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// recordServiceClient implements RecordServiceClient.
+type recordServiceClient struct {
+	recordSearch *connect.Client[apipb.RecordSearchRequest, apipb.RecordEntry]
+	recordShow   *connect.Client[apipb.RecordShowRequest, apipb.RecordInfo]
+	recordSet    *connect.Client[apipb.RecordSetRequest, apipb.RecordInfo]
+	syslogSet    *connect.Client[apipb.SyslogSetRequest, apipb.SyslogInfo]
+	syslogTest   *connect.Client[apipb.SyslogTestRequest, apipb.SyslogTestResponse]
+	syslogRemove *connect.Client[apipb.SyslogRemoveRequest, apipb.SyslogInfo]
+	recordCopy   *connect.Client[apipb.RecordCopyRequest, apipb.RecordCopyResponse]
+}
+
+// RecordSearch calls quorate.api.v1.RecordService.RecordSearch.
+func (c *recordServiceClient) RecordSearch(ctx context.Context, req *connect.Request[apipb.RecordSearchRequest]) (*connect.ServerStreamForClient[apipb.RecordEntry], error) {
+	return c.recordSearch.CallServerStream(ctx, req)
+}
+
+// RecordShow calls quorate.api.v1.RecordService.RecordShow.
+func (c *recordServiceClient) RecordShow(ctx context.Context, req *connect.Request[apipb.RecordShowRequest]) (*connect.Response[apipb.RecordInfo], error) {
+	return c.recordShow.CallUnary(ctx, req)
+}
+
+// RecordSet calls quorate.api.v1.RecordService.RecordSet.
+func (c *recordServiceClient) RecordSet(ctx context.Context, req *connect.Request[apipb.RecordSetRequest]) (*connect.Response[apipb.RecordInfo], error) {
+	return c.recordSet.CallUnary(ctx, req)
+}
+
+// SyslogSet calls quorate.api.v1.RecordService.SyslogSet.
+func (c *recordServiceClient) SyslogSet(ctx context.Context, req *connect.Request[apipb.SyslogSetRequest]) (*connect.Response[apipb.SyslogInfo], error) {
+	return c.syslogSet.CallUnary(ctx, req)
+}
+
+// SyslogTest calls quorate.api.v1.RecordService.SyslogTest.
+func (c *recordServiceClient) SyslogTest(ctx context.Context, req *connect.Request[apipb.SyslogTestRequest]) (*connect.Response[apipb.SyslogTestResponse], error) {
+	return c.syslogTest.CallUnary(ctx, req)
+}
+
+// SyslogRemove calls quorate.api.v1.RecordService.SyslogRemove.
+func (c *recordServiceClient) SyslogRemove(ctx context.Context, req *connect.Request[apipb.SyslogRemoveRequest]) (*connect.Response[apipb.SyslogInfo], error) {
+	return c.syslogRemove.CallUnary(ctx, req)
+}
+
+// RecordCopy calls quorate.api.v1.RecordService.RecordCopy.
+func (c *recordServiceClient) RecordCopy(ctx context.Context, req *connect.Request[apipb.RecordCopyRequest]) (*connect.Response[apipb.RecordCopyResponse], error) {
+	return c.recordCopy.CallUnary(ctx, req)
+}
+
+// RecordServiceHandler is an implementation of the quorate.api.v1.RecordService service.
+type RecordServiceHandler interface {
+	// RecordSearch sends the entries that match all filters, from this node's copy. It needs no quorum.
+	RecordSearch(context.Context, *connect.Request[apipb.RecordSearchRequest], *connect.ServerStream[apipb.RecordEntry]) error
+	// RecordShow returns the settings of the record, and the state of each node's copy.
+	RecordShow(context.Context, *connect.Request[apipb.RecordShowRequest]) (*connect.Response[apipb.RecordInfo], error)
+	// RecordSet changes how long entries are kept, and how much space they may take.
+	RecordSet(context.Context, *connect.Request[apipb.RecordSetRequest]) (*connect.Response[apipb.RecordInfo], error)
+	// SyslogSet sets or changes the syslog server, after that has accepted a test message.
+	SyslogSet(context.Context, *connect.Request[apipb.SyslogSetRequest]) (*connect.Response[apipb.SyslogInfo], error)
+	// SyslogTest has every node that is up send a test message to the syslog server.
+	SyslogTest(context.Context, *connect.Request[apipb.SyslogTestRequest]) (*connect.Response[apipb.SyslogTestResponse], error)
+	// SyslogRemove stops sending entries to the syslog server.
+	SyslogRemove(context.Context, *connect.Request[apipb.SyslogRemoveRequest]) (*connect.Response[apipb.SyslogInfo], error)
+	// RecordCopy returns entries that another node lacks. It waits a while if there are none.
+	RecordCopy(context.Context, *connect.Request[apipb.RecordCopyRequest]) (*connect.Response[apipb.RecordCopyResponse], error)
+}
+
+// NewRecordServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewRecordServiceHandler(svc RecordServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	recordServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("RecordService").Methods()
+	recordServiceRecordSearchHandler := connect.NewServerStreamHandler(
+		RecordServiceRecordSearchProcedure,
+		svc.RecordSearch,
+		connect.WithSchema(recordServiceMethods.ByName("RecordSearch")),
+		connect.WithHandlerOptions(opts...),
+	)
+	recordServiceRecordShowHandler := connect.NewUnaryHandler(
+		RecordServiceRecordShowProcedure,
+		svc.RecordShow,
+		connect.WithSchema(recordServiceMethods.ByName("RecordShow")),
+		connect.WithHandlerOptions(opts...),
+	)
+	recordServiceRecordSetHandler := connect.NewUnaryHandler(
+		RecordServiceRecordSetProcedure,
+		svc.RecordSet,
+		connect.WithSchema(recordServiceMethods.ByName("RecordSet")),
+		connect.WithHandlerOptions(opts...),
+	)
+	recordServiceSyslogSetHandler := connect.NewUnaryHandler(
+		RecordServiceSyslogSetProcedure,
+		svc.SyslogSet,
+		connect.WithSchema(recordServiceMethods.ByName("SyslogSet")),
+		connect.WithHandlerOptions(opts...),
+	)
+	recordServiceSyslogTestHandler := connect.NewUnaryHandler(
+		RecordServiceSyslogTestProcedure,
+		svc.SyslogTest,
+		connect.WithSchema(recordServiceMethods.ByName("SyslogTest")),
+		connect.WithHandlerOptions(opts...),
+	)
+	recordServiceSyslogRemoveHandler := connect.NewUnaryHandler(
+		RecordServiceSyslogRemoveProcedure,
+		svc.SyslogRemove,
+		connect.WithSchema(recordServiceMethods.ByName("SyslogRemove")),
+		connect.WithHandlerOptions(opts...),
+	)
+	recordServiceRecordCopyHandler := connect.NewUnaryHandler(
+		RecordServiceRecordCopyProcedure,
+		svc.RecordCopy,
+		connect.WithSchema(recordServiceMethods.ByName("RecordCopy")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/quorate.api.v1.RecordService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case RecordServiceRecordSearchProcedure:
+			recordServiceRecordSearchHandler.ServeHTTP(w, r)
+		case RecordServiceRecordShowProcedure:
+			recordServiceRecordShowHandler.ServeHTTP(w, r)
+		case RecordServiceRecordSetProcedure:
+			recordServiceRecordSetHandler.ServeHTTP(w, r)
+		case RecordServiceSyslogSetProcedure:
+			recordServiceSyslogSetHandler.ServeHTTP(w, r)
+		case RecordServiceSyslogTestProcedure:
+			recordServiceSyslogTestHandler.ServeHTTP(w, r)
+		case RecordServiceSyslogRemoveProcedure:
+			recordServiceSyslogRemoveHandler.ServeHTTP(w, r)
+		case RecordServiceRecordCopyProcedure:
+			recordServiceRecordCopyHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedRecordServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedRecordServiceHandler struct{}
+
+func (UnimplementedRecordServiceHandler) RecordSearch(context.Context, *connect.Request[apipb.RecordSearchRequest], *connect.ServerStream[apipb.RecordEntry]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RecordService.RecordSearch is not implemented"))
+}
+
+func (UnimplementedRecordServiceHandler) RecordShow(context.Context, *connect.Request[apipb.RecordShowRequest]) (*connect.Response[apipb.RecordInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RecordService.RecordShow is not implemented"))
+}
+
+func (UnimplementedRecordServiceHandler) RecordSet(context.Context, *connect.Request[apipb.RecordSetRequest]) (*connect.Response[apipb.RecordInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RecordService.RecordSet is not implemented"))
+}
+
+func (UnimplementedRecordServiceHandler) SyslogSet(context.Context, *connect.Request[apipb.SyslogSetRequest]) (*connect.Response[apipb.SyslogInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RecordService.SyslogSet is not implemented"))
+}
+
+func (UnimplementedRecordServiceHandler) SyslogTest(context.Context, *connect.Request[apipb.SyslogTestRequest]) (*connect.Response[apipb.SyslogTestResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RecordService.SyslogTest is not implemented"))
+}
+
+func (UnimplementedRecordServiceHandler) SyslogRemove(context.Context, *connect.Request[apipb.SyslogRemoveRequest]) (*connect.Response[apipb.SyslogInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RecordService.SyslogRemove is not implemented"))
+}
+
+func (UnimplementedRecordServiceHandler) RecordCopy(context.Context, *connect.Request[apipb.RecordCopyRequest]) (*connect.Response[apipb.RecordCopyResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.RecordService.RecordCopy is not implemented"))
+}
+
+// FailoverServiceClient is a client for the quorate.api.v1.FailoverService service.
+type FailoverServiceClient interface {
+	// ReplicaFailoverCheck is a dry run of ReplicaFailover: it fails for the reasons that this cluster knows, and says what would be lost.
+	ReplicaFailoverCheck(context.Context, *connect.Request[apipb.ReplicaFailoverRequest]) (*connect.Response[apipb.ReplicaFailoverCheckResponse], error)
+}
+
+// NewFailoverServiceClient constructs a client for the quorate.api.v1.FailoverService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewFailoverServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) FailoverServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	failoverServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("FailoverService").Methods()
+	return &failoverServiceClient{
+		replicaFailoverCheck: connect.NewClient[apipb.ReplicaFailoverRequest, apipb.ReplicaFailoverCheckResponse](
+			httpClient,
+			baseURL+FailoverServiceReplicaFailoverCheckProcedure,
+			connect.WithSchema(failoverServiceMethods.ByName("ReplicaFailoverCheck")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// failoverServiceClient implements FailoverServiceClient.
+type failoverServiceClient struct {
+	replicaFailoverCheck *connect.Client[apipb.ReplicaFailoverRequest, apipb.ReplicaFailoverCheckResponse]
+}
+
+// ReplicaFailoverCheck calls quorate.api.v1.FailoverService.ReplicaFailoverCheck.
+func (c *failoverServiceClient) ReplicaFailoverCheck(ctx context.Context, req *connect.Request[apipb.ReplicaFailoverRequest]) (*connect.Response[apipb.ReplicaFailoverCheckResponse], error) {
+	return c.replicaFailoverCheck.CallUnary(ctx, req)
+}
+
+// FailoverServiceHandler is an implementation of the quorate.api.v1.FailoverService service.
+type FailoverServiceHandler interface {
+	// ReplicaFailoverCheck is a dry run of ReplicaFailover: it fails for the reasons that this cluster knows, and says what would be lost.
+	ReplicaFailoverCheck(context.Context, *connect.Request[apipb.ReplicaFailoverRequest]) (*connect.Response[apipb.ReplicaFailoverCheckResponse], error)
+}
+
+// NewFailoverServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewFailoverServiceHandler(svc FailoverServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	failoverServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("FailoverService").Methods()
+	failoverServiceReplicaFailoverCheckHandler := connect.NewUnaryHandler(
+		FailoverServiceReplicaFailoverCheckProcedure,
+		svc.ReplicaFailoverCheck,
+		connect.WithSchema(failoverServiceMethods.ByName("ReplicaFailoverCheck")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/quorate.api.v1.FailoverService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case FailoverServiceReplicaFailoverCheckProcedure:
+			failoverServiceReplicaFailoverCheckHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedFailoverServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedFailoverServiceHandler struct{}
+
+func (UnimplementedFailoverServiceHandler) ReplicaFailoverCheck(context.Context, *connect.Request[apipb.ReplicaFailoverRequest]) (*connect.Response[apipb.ReplicaFailoverCheckResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.FailoverService.ReplicaFailoverCheck is not implemented"))
+}
+
+// NotificationServiceClient is a client for the quorate.api.v1.NotificationService service.
+type NotificationServiceClient interface {
+	// NotifyTargetSet changes a notification target, which keeps the events that it has not got yet. A stored password or token is
+	// never sent to another server or URL: the request must then have a new one, or no_secret.
+	NotifyTargetSet(context.Context, *connect.Request[apipb.NotifyTargetSetRequest]) (*connect.Response[apipb.NotifyInfo], error)
+}
+
+// NewNotificationServiceClient constructs a client for the quorate.api.v1.NotificationService
+// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
+// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
+// the connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewNotificationServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) NotificationServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	notificationServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("NotificationService").Methods()
+	return &notificationServiceClient{
+		notifyTargetSet: connect.NewClient[apipb.NotifyTargetSetRequest, apipb.NotifyInfo](
+			httpClient,
+			baseURL+NotificationServiceNotifyTargetSetProcedure,
+			connect.WithSchema(notificationServiceMethods.ByName("NotifyTargetSet")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// notificationServiceClient implements NotificationServiceClient.
+type notificationServiceClient struct {
+	notifyTargetSet *connect.Client[apipb.NotifyTargetSetRequest, apipb.NotifyInfo]
+}
+
+// NotifyTargetSet calls quorate.api.v1.NotificationService.NotifyTargetSet.
+func (c *notificationServiceClient) NotifyTargetSet(ctx context.Context, req *connect.Request[apipb.NotifyTargetSetRequest]) (*connect.Response[apipb.NotifyInfo], error) {
+	return c.notifyTargetSet.CallUnary(ctx, req)
+}
+
+// NotificationServiceHandler is an implementation of the quorate.api.v1.NotificationService
+// service.
+type NotificationServiceHandler interface {
+	// NotifyTargetSet changes a notification target, which keeps the events that it has not got yet. A stored password or token is
+	// never sent to another server or URL: the request must then have a new one, or no_secret.
+	NotifyTargetSet(context.Context, *connect.Request[apipb.NotifyTargetSetRequest]) (*connect.Response[apipb.NotifyInfo], error)
+}
+
+// NewNotificationServiceHandler builds an HTTP handler from the service implementation. It returns
+// the path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewNotificationServiceHandler(svc NotificationServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	notificationServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("NotificationService").Methods()
+	notificationServiceNotifyTargetSetHandler := connect.NewUnaryHandler(
+		NotificationServiceNotifyTargetSetProcedure,
+		svc.NotifyTargetSet,
+		connect.WithSchema(notificationServiceMethods.ByName("NotifyTargetSet")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/quorate.api.v1.NotificationService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case NotificationServiceNotifyTargetSetProcedure:
+			notificationServiceNotifyTargetSetHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedNotificationServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedNotificationServiceHandler struct{}
+
+func (UnimplementedNotificationServiceHandler) NotifyTargetSet(context.Context, *connect.Request[apipb.NotifyTargetSetRequest]) (*connect.Response[apipb.NotifyInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.NotificationService.NotifyTargetSet is not implemented"))
 }
 
 // QuotaServiceClient is a client for the quorate.api.v1.QuotaService service.
