@@ -29477,14 +29477,14 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\rMachinesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
 	"\x05value\x18\x02 \x01(\v2 .quorate.cluster.v1.ReplicaCheckR\x05value:\x028\x01B\x0e\n" +
-	"\f_peer_checks\"\x8d\x01\n" +
+	"\f_peer_checks\"\x93\x01\n" +
 	"\x0fAcknowledgement\x12\x18\n" +
 	"\aproblem\x18\x01 \x01(\tR\aproblem\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12\x15\n" +
 	"\x06for_ms\x18\x03 \x01(\x03R\x05forMs\x12\x13\n" +
 	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\x12\x0e\n" +
-	"\x02by\x18\x05 \x01(\tR\x02by\x12\x12\n" +
-	"\x04code\x18\x06 \x01(\tR\x04code\"1\n" +
+	"\x02by\x18\x05 \x01(\tR\x02by\x12\x18\n" +
+	"\x04code\x18\x06 \x01(\tB\x04\xa0\xb6\x18\x04R\x04code\"1\n" +
 	"\x15AcknowledgementRemove\x12\x18\n" +
 	"\aproblem\x18\x01 \x01(\tR\aproblem\"`\n" +
 	"\bDisarmed\x12\x0e\n" +

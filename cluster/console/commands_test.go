@@ -49,6 +49,7 @@ type changeLog struct {
 // reads lists the calls that change nothing, although a reader may not make them.
 var reads = []protoreflect.Name{
 	"AccountList", "CheckpointRevertCheck", "ConfigList", "DirectoryList", "SanDiscover", "SignInPolicyShow", "UploadList", "VmCreateProgress",
+	"ReplicaFailoverCheck",
 }
 
 // dryRunFields lists the fields of a request that make it change nothing.
@@ -79,6 +80,8 @@ func withoutManner(m protoreflect.Message) {
 			m.Clear(f)
 		case f.Name() == "callers_time_zone": // the default of a time zone that the forms always send
 			m.Clear(f)
+		case f.Name() == "ca" || f.Name() == "certificate": // a form drops the last line break
+			m.Set(f, protoreflect.ValueOfString(strings.TrimSpace(v.String())))
 		case f.Message() != nil && !f.IsList() && !f.IsMap():
 			withoutManner(v.Message())
 			if f.Name() == "place" && proto.Size(v.Message().Interface()) == 0 {
@@ -246,7 +249,8 @@ const shellPrologue = `clusterctl() {
 
 // run runs a shown command, and returns its output. All secrets of a form are the same, so one file serves every placeholder.
 func (d *desk) run(command string, form url.Values) (string, error) {
-	secret := cmp.Or(form.Get("key"), form.Get("password"), form.Get("peer-password"), form.Get("token"), form.Get("user-data"))
+	secret := cmp.Or(form.Get("key"), form.Get("password"), form.Get("peer-password"), form.Get("token"), form.Get("user-data"),
+		form.Get("secret"), form.Get("certificate"), form.Get("ca"))
 	for name, content := range map[string]string{"FILE": secret, "KEYS-FILE": form.Get("ssh-keys")} {
 		if err := os.WriteFile(filepath.Join(d.dir, name), []byte(content), 0o600); err != nil {
 			d.t.Fatal(err)

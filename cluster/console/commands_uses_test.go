@@ -83,7 +83,9 @@ const samplePassword = "a long password"
 
 // samples has values for the fields that need a special one, or for which the forms leave the check to the cluster.
 var samples = map[string][]string{
-	"password": {samplePassword}, "again": {samplePassword}, "peer-password": {samplePassword}, "token": {"HUSH"}, "key": {"AGE-HUSH-KEY-1"},
+	"ca":          {sampleCertificate},
+	"certificate": {sampleCertificate},
+	"password":    {samplePassword}, "again": {samplePassword}, "peer-password": {samplePassword}, "token": {"HUSH"}, "key": {"AGE-HUSH-KEY-1"},
 	"url": {"https://example.com/a?b&c"}, "user-data": {"#cloud-config\npackages: [vim]\n"},
 	"ssh-keys": {"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8g anna"},
 	"hostname": {"web"}, "address": {"192.0.2.11/24"}, "gateway": {"192.0.2.1"}, "dns": {"192.0.2.2, 192.0.2.3"},
@@ -99,3 +101,6 @@ func samplesOf(field string) []string {
 	}
 	return []string{"it's two", "other", "3", "3 GiB", "50 GiB", "36h", "50%", "2 MiB/s"}
 }
+
+// sampleCertificate has only the form of one, since the fake cluster does not read it.
+const sampleCertificate = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----"

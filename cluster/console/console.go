@@ -57,8 +57,8 @@ type Config struct {
 	Log     *zap.Logger
 	// SignIn authenticates users by password and through directories. Without it, only codes and certificates work.
 	SignIn signin.Authenticator
-	// AddToRecord gets the sign-ins by code, and the sign-outs. It is optional.
-	AddToRecord func(*apipb.RecordEntry)
+	// Record gets the sign-ins by code, and the sign-outs. It is optional.
+	Record interface{ Add(*apipb.RecordEntry) }
 }
 
 // Console is the console of one node.

@@ -11,7 +11,7 @@ import (
 
 // addToRecord records a sign-in or a sign-out that neither the API nor package signin sees. user has caused it for the user whose.
 func (c *Console) addToRecord(r *http.Request, entryType, action, user, whose string, failure error) {
-	if c.AddToRecord == nil {
+	if c.Record == nil {
 		return
 	}
 	e := &apipb.RecordEntry{
@@ -24,5 +24,5 @@ func (c *Console) addToRecord(r *http.Request, entryType, action, user, whose st
 		e.Outcome = record.Refused
 		record.SetText(e, message.OfError(failure), nil)
 	}
-	c.AddToRecord(e)
+	c.Record.Add(e)
 }

@@ -147,7 +147,7 @@ func (n *Node) Start() (err error) {
 		Record: n.record,
 	})
 	if n.console, err = console.New(console.Config{
-		Cluster: n.api, Node: n.opt.Name, Dir: n.opt.StateDir, Log: n.log.Named("console"), SignIn: n.signIn, AddToRecord: n.record.Add,
+		Cluster: n.api, Node: n.opt.Name, Dir: n.opt.StateDir, Log: n.log.Named("console"), SignIn: n.signIn, Record: n.record,
 	}); err != nil {
 		return err
 	}

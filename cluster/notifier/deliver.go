@@ -100,7 +100,7 @@ func payloadOf(t *pb.NotifyTarget, m *notify.Message) payload {
 	}
 	if m.Incident != "" {
 		out.Incident = &incident{ID: m.Incident, Phase: m.Phase, Events: []event{}}
-		for _, e := range m.Events {
+		for _, e := range m.Stored.GetEvents() {
 			out.Incident.Events = append(out.Incident.Events, eventOf(e))
 		}
 	}

@@ -128,6 +128,6 @@ func messageInOutbox(s *pb.State, t *pb.NotifyTarget, stored *pb.IncidentMessage
 	m.ID = stored.Id
 	m.Subject = subjectOf(s, stored.Title)
 	m.Incident, m.Phase = stored.Incident, stored.Phase
-	m.Events = stored.Events
+	m.Stored = stored
 	return m
 }

@@ -347,7 +347,7 @@ func TestNoWarningIsLostInAnIncident(t *testing.T) {
 		x.pass(3 * time.Hour)
 		told := 0
 		for _, m := range x.sent {
-			told += len(m.Events) + int(m.Repeats)
+			told += len(m.Stored.GetEvents()) + int(m.Repeats)
 			if m.Incident == "" && m.Repeats == 0 {
 				told++
 			}

@@ -24,10 +24,10 @@ type Message struct {
 	// Repeats is the number of events in a summary, or 0 for a single event.
 	Repeats uint32
 	Cluster *pb.Cluster
-	// Incident is the ID of the first message about the same incident, or empty. Phase is begun, worse, continues or over, and
-	// Events are those since the last message about it.
+	// Incident is the ID of the first message about the same incident, or empty. Phase is begun, worse, continues or over.
 	Incident, Phase string
-	Events          []*pb.Event
+	// Stored is the database's form of a message about an incident, with the events since the last one. Otherwise it is nil.
+	Stored *pb.IncidentMessage
 }
 
 const timeFormat = "2006-01-02 15:04:05 MST"

@@ -1,7 +1,10 @@
 package site
 
 import (
+	"cmp"
 	"context"
+	"maps"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -16,9 +19,15 @@ import (
 // maxPeerFault limits a peer's reason why it could not start a replica, in characters, since the database stores it.
 const maxPeerFault = 500
 
-// addChecks adds to a status for a peer whether this cluster could start its replicas. Without a current report of the leader, which
-// checks them, that is unknown.
-func addChecks(status *sitepb.Standings, s *pb.State, peer string, leader uint64) {
+// addChecks adds to a status for a peer whether this cluster could start its replicas. If a node has stopped reporting, the results
+// may be as old as its report.
+func addChecks(status *sitepb.Standings, s *pb.State, peer string) {
+	outdated := ""
+	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
+		if n := s.Nodes[id]; n.State == pb.NodeState_NODE_STATE_UP && n.Checks.GetExpired() {
+			outdated = catalog.NodeChecksExpired.With(n.Name).String()
+		}
+	}
 	status.ChecksReplicas = cluster.FormatOf(s) >= evidence.Format
 	status.Checks = map[string]*pb.ReplicaCheck{}
 	for name, r := range s.Replicas {
@@ -26,10 +35,7 @@ func addChecks(status *sitepb.Standings, s *pb.State, peer string, leader uint64
 		if r.Peer != peer || cluster.Sends(r) || check == nil {
 			continue
 		}
-		status.Checks[name] = &pb.ReplicaCheck{Generation: check.Generation, Fault: check.Fault}
-		if n := s.Nodes[leader]; n.GetChecks().GetExpired() {
-			status.Checks[name].Fault = catalog.NodeChecksExpired.With(n.Name).String()
-		}
+		status.Checks[name] = &pb.ReplicaCheck{Generation: check.Generation, Fault: cmp.Or(check.Fault, outdated)}
 	}
 }
 

@@ -101,10 +101,9 @@ func exchangeWithin(ctx context.Context, m *member.Member, name string, limit ti
 // statusFor returns what this cluster reports to a peer.
 func statusFor(m *member.Member, peer string) *sitepb.Standings {
 	status := &sitepb.Standings{Machines: standings(m, peer)}
-	leader := m.LeaderNode()
 	m.DB.View(func(s *pb.State) {
 		status.MachineTypes = cluster.CurrentMachineTypes(s)
-		addChecks(status, s, peer, leader)
+		addChecks(status, s, peer)
 	})
 	return status
 }

@@ -86,9 +86,10 @@ func (a *app) followDrain(stream *connect.ServerStreamForClient[apipb.VolumeDrai
 			continue
 		}
 		for _, it := range last.Items {
-			if it.State == "moving" {
+			switch it.State {
+			case "moving":
 				current = it.Kind + " " + it.Name
-			} else if it.State == "stays" {
+			case "stays":
 				line.clear()
 				a.printf("%s %s stays: %s\n", clean(it.Kind), clean(it.Name), clean(it.Reason))
 			}

@@ -29,7 +29,7 @@ type check[T any] struct {
 	run   func(context.Context) (T, message.Text)
 }
 
-// result is the last outcome of a check. fault is empty if all is well.
+// result is the last outcome of a check. fault is empty if it has passed.
 type result[T any] struct {
 	value T
 	fault message.Text
@@ -95,7 +95,7 @@ func (p *probes) laneOf(lane string) *sync.Mutex {
 	return p.lanes[lane]
 }
 
-func execute[T any](p *probes, one *probe, c check[T], lane *sync.Mutex, wasWell bool) {
+func execute[T any](p *probes, one *probe, c check[T], lane *sync.Mutex, passedBefore bool) {
 	once := func() (T, message.Text) {
 		lane.Lock()
 		defer lane.Unlock()
@@ -104,7 +104,7 @@ func execute[T any](p *probes, one *probe, c check[T], lane *sync.Mutex, wasWell
 		return c.run(ctx)
 	}
 	value, fault := once()
-	if wasWell && !fault.IsZero() {
+	if passedBefore && !fault.IsZero() {
 		select {
 		case <-p.ctx.Done():
 		case <-time.After(confirmAfter):
