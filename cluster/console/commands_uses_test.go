@@ -85,7 +85,8 @@ const samplePassword = "a long password"
 var samples = map[string][]string{
 	"ca":          {sampleCertificate},
 	"certificate": {sampleCertificate},
-	"password":    {samplePassword}, "again": {samplePassword}, "peer-password": {samplePassword}, "token": {"HUSH"}, "key": {"AGE-HUSH-KEY-1"},
+	"password":    {samplePassword}, "again": {samplePassword}, "peer-password": {samplePassword},
+	"token": {"HUSH"}, "key": {"AGE-HUSH-KEY-1"},
 	"url": {"https://example.com/a?b&c"}, "user-data": {"#cloud-config\npackages: [vim]\n"},
 	"ssh-keys": {"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8g anna"},
 	"hostname": {"web"}, "address": {"192.0.2.11/24"}, "gateway": {"192.0.2.1"}, "dns": {"192.0.2.2, 192.0.2.3"},

@@ -146,6 +146,9 @@ func (c tenants) storeMarkup() {
 
 func (c tenants) checkMarkupIsText(request, page string) {
 	c.t.Helper()
+	if strings.HasPrefix(request, "/record/export?") { // a download in CSV or JSON, which a browser does not render
+		return
+	}
 	for n := range parse(page).Descendants() {
 		injected := slices.ContainsFunc(n.Attr, func(a html.Attribute) bool { return a.Key == "data-marquee" })
 		if n.Type == html.ElementNode && (n.Data == "marquee" || injected) {

@@ -155,9 +155,11 @@ func (c tenants) tryEveryCall(u user, vms ...string) {
 				continue
 			}
 			text, code := c.try(u, r, request)
+			// The record has earlier refusals in its responses.
+			lacksRole := code != 0 && (strings.Contains(text, "is not allowed for") || strings.Contains(text, "this call needs a role"))
 			if refused := code == connect.CodePermissionDenied; !u.mayCall(r) && !refused {
 				c.t.Errorf("%s: %s(%v) = %s, want PermissionDenied", u, r.Name(), request, text)
-			} else if u.mayCall(r) && (strings.Contains(text, "is not allowed for") || strings.Contains(text, "this call needs a role")) {
+			} else if u.mayCall(r) && lacksRole {
 				c.t.Errorf("%s: %s(%v) = %s, want it allowed", u, r.Name(), request, text)
 			}
 			if u.byTag {

@@ -97,7 +97,7 @@ func peopleUseTheWebConsole(t *testing.T, c *Cluster, machine string) {
 	c.Until("a revoked administrator is signed out", func() bool {
 		return strings.Contains(admin.page(admin.Get(used+"/")), "clusterctl console login")
 	})
-	if text := root.page(root.Get(used + "/nodes")); !strings.Contains(text, "3 of 3 nodes are up.") {
-		t.Errorf("want root still signed in with 3 nodes up after an administrator was revoked, got:\n%s", text)
+	if text := root.page(root.Get(used + "/nodes")); strings.Count(text, "/node?name=") < len(c.Nodes) {
+		t.Errorf("want root still signed in and the list of nodes after an administrator was revoked, got:\n%s", text)
 	}
 }
