@@ -20,5 +20,9 @@ func Remover(secrets []string) *strings.Replacer {
 	for _, s := range secrets {
 		pairs = append(pairs, s, Hidden)
 	}
+	if len(secrets) == 1 {
+		// For a single pair, package strings prepares a Boyer-Moore search in quadratic time (makeStringFinder in search.go).
+		pairs = append(pairs, pairs...)
+	}
 	return strings.NewReplacer(pairs...)
 }
