@@ -61,8 +61,14 @@ func WithReason(code connect.Code, reason Reason, err error) error {
 
 // HasReason reports whether a call failed for the reason.
 func HasReason(err error, reason Reason) bool {
-	if coded, ok := errors.AsType[*connect.Error](err); ok && coded.Meta().Get(reasonHeader) != "" {
-		return coded.Meta().Get(reasonHeader) == string(reason)
+	if coded, ok := errors.AsType[*connect.Error](err); ok && reasonOf(coded) != "" {
+		return reasonOf(coded) == string(reason)
 	}
 	return err != nil && strings.Contains(err.Error(), releasedMessages[reason])
+}
+
+// reasonOf reads from a copy, because Meta writes to an error that has no metadata, and concurrent calls may return the same one.
+func reasonOf(call *connect.Error) string {
+	own := *call
+	return own.Meta().Get(reasonHeader)
 }

@@ -41,7 +41,7 @@ func WithCode(err error) error {
 		return err
 	}
 	out := connect.NewError(call.Code(), call.Unwrap())
-	if reason := call.Meta().Get(reasonHeader); reason != "" {
+	if reason := reasonOf(call); reason != "" {
 		out.Meta().Set(reasonHeader, reason)
 	}
 	for _, detail := range call.Details() {
