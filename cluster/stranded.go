@@ -53,9 +53,7 @@ func (p placing) stranded(groups []*pb.Group, nodes []resources.Candidate) (out 
 		need := needNow(g)
 		if i, _ := resources.Best(need, set); i >= 0 {
 			p.now[g.Name] = nodes[i].ID
-			if !mutant.On("verdict gives capacity twice") {
-				nodes[i].Take(need)
-			}
+			nodes[i].Take(need)
 			continue
 		}
 		loss := Loss{Group: g.Name, From: g.Owner}

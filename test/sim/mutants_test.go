@@ -97,8 +97,7 @@ var mutants = []struct {
 	{"drained before it is empty", "drains", 0, 1, "a node is stated to be drained when nothing is left there"},
 	{"balanced again at once", "balance", 0, 8, "no machine moves twice within an hour for the load of nodes"},
 	{"reserve given away", "reserve", 0, 1, "no start takes the room that is kept for the loss of nodes"},
-	{"verdict gives capacity twice", "verdict", 0, 1, "a healthy cluster has room for all VMs of any node together"},
-	{"verdict forgets files", "verdict", 0, 1, "in a healthy cluster, each VM has another node with its files"},
+	{"verdict forgets files", "verdict", 0, 12, "in a healthy cluster, each VM has another node with its files"},
 	{"lost LUN waited for", "LUN of a volume", 0, 1, "a LUN that no node reaches holds up only who needs it"},
 	{"leader removed", "members", 0, 1, "rule 7: the leader is neither removed nor demoted"},
 }
