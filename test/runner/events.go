@@ -1,6 +1,7 @@
 package main
 
 import (
+	"time"
 	"bufio"
 	"cmp"
 	"context"
@@ -38,6 +39,8 @@ type result struct {
 	action  string
 	seconds float64
 	output  []string
+	// resumed is when the test began to run. It is zero while a parallel test waits for its turn.
+	resumed time.Time
 }
 
 type results map[testID]*result
@@ -96,6 +99,10 @@ func (r *runner) record(rs results, line []byte) {
 		if !strings.HasPrefix(e.Output, "=== ") && e.Output != "PASS\n" {
 			res.output = append(res.output, e.Output)
 		}
+	case "run", "cont":
+		res.resumed = time.Now()
+	case "pause":
+		res.resumed = time.Time{}
 	case passed, failed, skipped:
 		res.action, res.seconds = e.Action, e.Elapsed
 		if e.Action == failed || id.test == "" {

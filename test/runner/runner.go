@@ -51,6 +51,7 @@ func (r *runner) run(ctx context.Context, groups []group) error {
 		}
 	}
 	if err := r.runGroups(ctx, groups, packages); err != nil {
+		r.reportInterruption()
 		return err
 	}
 	problems := r.problems(declared)
@@ -59,6 +60,15 @@ func (r *runner) run(ctx context.Context, groups []group) error {
 		return fmt.Errorf("%d tests or packages did not pass", len(problems))
 	}
 	return nil
+}
+
+// reportInterruption names the tests that were running, so that a hang can be told from a slow machine.
+func (r *runner) reportInterruption() {
+	for _, id := range r.results.sortedIDs() {
+		if res := r.results[id]; res.action == "" && !res.resumed.IsZero() && id == id.topLevel() {
+			fmt.Fprintf(r.out, "INTERRUPTED %s after %v\n", id, time.Since(res.resumed).Round(time.Second))
+		}
+	}
 }
 
 // runGroups runs each group on its packages, and collects the results.

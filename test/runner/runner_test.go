@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -71,5 +72,19 @@ func TestVerdicts(t *testing.T) {
 				t.Errorf("run = %v, want success %v and %q in the output:\n%s", err, c.green, c.line, &out)
 			}
 		})
+	}
+}
+
+func TestInterruptionNamesTheRunningTests(t *testing.T) {
+	var out strings.Builder
+	r := &runner{out: &out, results: results{}}
+	for _, event := range [][2]string{
+		{"run", "TestHangs"}, {"run", "TestQueued"}, {"pause", "TestQueued"}, {"run", "TestDone"}, {"pass", "TestDone"},
+	} {
+		r.record(r.results, fmt.Appendf(nil, `{"Action": %q, "Package": "lab", "Test": %q}`, event[0], event[1]))
+	}
+	r.reportInterruption()
+	if got := out.String(); !strings.HasPrefix(got, "INTERRUPTED lab TestHangs after ") || strings.Count(got, "\n") != 1 {
+		t.Errorf("the report is %q, want one line for TestHangs", got)
 	}
 }
