@@ -265,12 +265,12 @@ func (d backupData) readRunning(ctx context.Context, job backupjob.Job, span tim
 
 // readOff takes no locks: a node loses them when it is fenced.
 func (d backupData) readOff(ctx context.Context, job backupjob.Job, span time.Duration) error {
-	written := d.c.w.checks.storage.written
-	before := written[job.Machine]
+	storage := &d.c.w.checks.storage
+	before := storage.written[job.Machine]
 	if err := d.transfer(ctx, span, func() error { return nil }); err != nil {
 		return err
 	}
-	torn := written[job.Machine] != before
+	torn := storage.accepted[job.Machine] > before
 	if err := job.Confirm(ctx); err != nil {
 		return err
 	}

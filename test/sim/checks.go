@@ -84,7 +84,7 @@ func (c *checks) init() {
 	c.reserve = reserveCheck{w: w, last: map[uint64]reserved{}}
 	c.layers = layerCheck{w: w, disks: map[string]*layered{}}
 	c.hardware = hardwareCheck{w: w, written: map[string]int{}, acknowledged: map[string]int{}}
-	c.storage = storageCheck{w: w, folders: map[string]map[string]*folder{}, written: map[string]int{}}
+	c.storage = storageCheck{w: w, folders: map[string]map[string]*folder{}, written: map[string]int{}, accepted: map[string]int{}}
 	c.acknowledged = acknowledgedCheck{w: w, at: map[[2]uint64]uint64{}, acks: map[uint64][]ack{}}
 }
 

@@ -135,7 +135,7 @@ func (m *machine) work() {
 		return
 	}
 	m.busy, m.carrier = true, d.p
-	m.n.w.checks.storage.wrote(m)
+	number := m.n.w.checks.storage.wrote(m)
 	m.count++
 	b := stamp{kind: stampMachine, node: m.n.id, epoch: m.pid, group: groupNumber(m.group), count: m.count}.encode()
 	d.p.spawn(func() {
@@ -143,8 +143,13 @@ func (m *machine) work() {
 			m.busy = d.p.dead // if noded dies, the write never completes
 		}()
 		off := diskOffset + int64(groupNumber(m.group))*16*blockSize + int64(m.count%16)*blockSize
-		for a.write(off, b, 5*time.Second) != nil && !a.shut { // its QEMU waits for its disk
+		err := a.write(off, b, 5*time.Second)
+		for err != nil && !a.shut { // its QEMU waits for its disk
 			d.w.e.sleep(50 * time.Millisecond)
+			err = a.write(off, b, 5*time.Second)
+		}
+		if err == nil {
+			d.w.checks.storage.accept(m.group, number)
 		}
 		d.w.checks.layers.wrote(m)
 	})

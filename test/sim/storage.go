@@ -37,6 +37,8 @@ type storageCheck struct {
 	w       *world
 	folders map[string]map[string]*folder // by VM and volume
 	written map[string]int                // number of writes, by VM
+	// accepted is the number of the last write that the LUN has accepted, by VM. It refuses those of a fenced node that wakes up.
+	accepted map[string]int
 }
 
 // begins is called for each initial VM.
@@ -51,12 +53,18 @@ func (c *storageCheck) starts(m *machine) {
 	}
 }
 
-// wrote is called when a VM writes.
-func (c *storageCheck) wrote(m *machine) {
+// wrote is called when a VM begins a write, and returns the number of that write.
+func (c *storageCheck) wrote(m *machine) int {
 	c.written[m.group]++
 	for volume, f := range c.folders[m.group] {
 		f.whole = volume == m.volume
 	}
+	return c.written[m.group]
+}
+
+// accept is called when the LUN has accepted a write.
+func (c *storageCheck) accept(group string, number int) {
+	c.accepted[group] = max(c.accepted[group], number)
 }
 
 // removed is called when a VM's directory is removed.

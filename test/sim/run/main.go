@@ -127,7 +127,8 @@ func seeds(from uint64, count int, opt sim.Options, shrink time.Duration) bool {
 					left = append(left, strconv.Itoa(i))
 				}
 			}
-			fmt.Printf("again: go run ./test/sim/run -seed %d -length %v -until %v -skip %s\n", o.Seed, o.Length, o.Until, strings.Join(left, ","))
+			fmt.Printf("again: go run ./test/sim/run -seed %d -theme %q -length %v -until %v -skip %q\n",
+				o.Seed, o.Theme, o.Length, o.Until, strings.Join(left, ","))
 			return false
 		}
 	}
@@ -143,6 +144,16 @@ func rate(simulated, took time.Duration) {
 // perProcess is how many seeds one process runs before another takes over.
 const perProcess = 20
 
+// batchTheme returns the theme of a batch of the soak. Every second batch mixes the general themes. The others take turns with all
+// themes, because backups, replicas and the verdict are simulated only under their own.
+func batchTheme(batch int) string {
+	if batch%2 == 0 {
+		return ""
+	}
+	themes := sim.Themes()
+	return themes[len(themes)-1-batch/2%len(themes)]
+}
+
 // soak runs fresh seeds in separate processes, because raft has one random source per process. It continues
 // after a violation, and reports whether all seeds passed.
 func soak(hours float64, jobs int, length time.Duration) bool {
@@ -154,15 +165,16 @@ func soak(hours float64, jobs int, length time.Duration) bool {
 	need := int(hours*float64(time.Hour)/float64(length)/perProcess) + 1
 	first := uint64(time.Now().UnixMilli()) * 1000
 	began := time.Now()
-	work := make(chan uint64)
+	work := make(chan int)
 	var mu sync.Mutex
 	failed, done := 0, 0
 	var wg sync.WaitGroup
 	for range jobs {
 		wg.Go(func() {
-			for from := range work {
-				out, err := exec.Command(self, "-from", strconv.FormatUint(from, 10), "-count", strconv.Itoa(perProcess), "-length", length.String()).
-					CombinedOutput()
+			for batch := range work {
+				from := strconv.FormatUint(first+uint64(batch*perProcess), 10)
+				args := []string{"-from", from, "-count", strconv.Itoa(perProcess), "-length", length.String(), "-theme", batchTheme(batch)}
+				out, err := exec.Command(self, args...).CombinedOutput()
 				mu.Lock()
 				done++
 				var exit *exec.ExitError
@@ -180,7 +192,7 @@ func soak(hours float64, jobs int, length time.Duration) bool {
 		})
 	}
 	for i := range need {
-		work <- first + uint64(i*perProcess)
+		work <- i
 	}
 	close(work)
 	wg.Wait()
