@@ -21,6 +21,9 @@ import (
 	"quorate/internal/message/messagepb"
 )
 
+// promisesToEveryVM are about the nodes, volumes, networks and backup targets, which every user sees and whose VMs need them.
+var promisesToEveryVM = []string{"nodes", "storage", "networks", "backups", "space"}
+
 // View is what one user may see of one state of the database.
 type View struct {
 	user string
@@ -99,7 +102,10 @@ func (v *View) Shows(msg proto.Message) bool {
 	case *apipb.GroupInfo:
 		return v.Sees(m.Name)
 	case *apipb.FindingInfo:
-		return m.OfVm && v.Sees(m.Subject)
+		if m.OfVm {
+			return v.Sees(m.Subject)
+		}
+		return slices.Contains(promisesToEveryVM, m.Promise)
 	case *apipb.TaskInfo:
 		return m.By == v.user || v.seesSince(m.Machine, m.BegunMs)
 	case *apipb.BackupJobInfo:

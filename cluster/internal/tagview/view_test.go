@@ -111,3 +111,22 @@ func TestOrdinaryWordsAreHiddenOnlyAsNames(t *testing.T) {
 		t.Error("want the failed copy of web shown, and the missed schedule of the same name hidden")
 	}
 }
+
+func TestVerdictIncludesWhatEveryVMNeeds(t *testing.T) {
+	for _, c := range []struct {
+		finding *apipb.FindingInfo
+		healthy bool
+	}{
+		{&apipb.FindingInfo{Promise: "backups", Code: catalog.TargetUnusable.Code, Subject: "nas"}, false},
+		{&apipb.FindingInfo{Promise: "storage", Code: catalog.VolumeNotMounted.Code, Subject: "Volume1"}, false},
+		{&apipb.FindingInfo{Promise: "vms", Code: catalog.VMCannotStart.Code, Subject: "web", OfVm: true}, false},
+		{&apipb.FindingInfo{Promise: "backups", Code: catalog.LatestPointLost.Code, Subject: "pay", OfVm: true}, true},
+		{&apipb.FindingInfo{Promise: "certificates", Code: catalog.UserCertificateEnds.Code, Subject: "anna"}, true},
+	} {
+		status := &apipb.StatusResponse{Quorum: &apipb.QuorumInfo{State: "ok"}, Findings: []*apipb.FindingInfo{c.finding}}
+		shopView().Filter(status)
+		if (status.Verdict == "healthy") != c.healthy {
+			t.Errorf("the verdict with %s of %s is %s, want healthy: %v", c.finding.Code, c.finding.Subject, status.Verdict, c.healthy)
+		}
+	}
+}
