@@ -16,6 +16,7 @@ import (
 )
 
 func TestOnlyRootPlacesAndProtectsBackups(t *testing.T) {
+	t.Parallel()
 	c, dir := Start(t), t.TempDir()
 	c.Machine(c.Nodes[1], "web")
 	root, admin := c.Nodes[0].Root().Cluster, c.Administrator(c.Nodes[1]).Cluster
@@ -78,6 +79,7 @@ func TestOnlyRootPlacesAndProtectsBackups(t *testing.T) {
 // TestVMIsRestoredFromAnArchive checks that a VM can be restored from the bucket after the VM and the
 // target are lost.
 func TestVMIsRestoredFromAnArchive(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("rclone"); err != nil || os.Geteuid() != 0 {
 		t.Skip("it needs rclone, and root to read a machine that is off")
 	}

@@ -51,6 +51,7 @@ func TestOutputByTagDoesNotDependOnHiddenNames(t *testing.T) {
 }
 
 func TestRefusalsReachTheCallerWithTheirCodes(t *testing.T) {
+	t.Parallel()
 	c := newTenants(t)
 	for _, u := range []user{c.addUser("admin", false), c.addUser("admin", true)} {
 		_, err := u.Cluster.CheckpointCreate(t.Context(), connect.NewRequest(&apipb.CheckpointCreateRequest{Name: ownVM, Checkpoint: "before"}))

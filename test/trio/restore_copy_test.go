@@ -13,6 +13,7 @@ import (
 )
 
 func TestRestoredCopyIsKeptAwayFromItsOriginal(t *testing.T) {
+	t.Parallel()
 	b := newBackupBench(t)
 	b.create("web", "data")
 	folder := filepath.Join(b.dir, Volume, "web")

@@ -40,6 +40,7 @@ func finish(steps *connect.ServerStreamForClient[apipb.Progress], err error) err
 }
 
 func TestEndedSessionIsNotValidOnANewNode(t *testing.T) {
+	t.Parallel()
 	c := Servers(t)
 	first, added := c.Nodes[0], c.Nodes[1]
 	if err := finish(first.Root().Cluster.Create(t.Context(), connect.NewRequest(&apipb.CreateRequest{Name: "trio"}))); err != nil {
@@ -73,6 +74,7 @@ func TestEndedSessionIsNotValidOnANewNode(t *testing.T) {
 }
 
 func TestConsoleKeepsItsCertificateWhenANodeIsRemoved(t *testing.T) {
+	t.Parallel()
 	c := Servers(t)
 	c.Create()
 	n := c.Nodes[0]

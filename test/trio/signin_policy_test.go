@@ -52,6 +52,7 @@ func TestDirectoryIsTestedFromEveryNode(t *testing.T) {
 }
 
 func TestSessionsWithoutQuorum(t *testing.T) {
+	t.Parallel()
 	c := Servers(t)
 	c.Create()
 	n := c.Nodes[0]

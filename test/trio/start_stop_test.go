@@ -65,6 +65,7 @@ func problemsOfKind(c *Cluster, kind string) []*apipb.ProblemInfo {
 }
 
 func TestVMsStartWhereTheyFit(t *testing.T) {
+	t.Parallel()
 	c := Start(t)
 	api, memory := c.Nodes[0].Root().Cluster, uint64(0)
 	c.Until("all nodes have reported their memory", func() bool {
@@ -117,6 +118,7 @@ func TestVMsStartWhereTheyFit(t *testing.T) {
 }
 
 func TestConsoleSpreadsNewVMs(t *testing.T) {
+	t.Parallel()
 	c := Start(t)
 	b := signInAsRoot(t, c)
 	used := map[*Node]bool{}
@@ -134,6 +136,7 @@ func TestConsoleSpreadsNewVMs(t *testing.T) {
 }
 
 func TestConsoleShutsDownWithoutCuttingThePower(t *testing.T) {
+	t.Parallel()
 	c := Start(t)
 	api := c.Nodes[0].Root().Cluster
 	c.Machine(c.Nodes[0], "web")
@@ -157,6 +160,7 @@ func TestConsoleShutsDownWithoutCuttingThePower(t *testing.T) {
 }
 
 func TestStatusSuggestsALongerTimeoutForWindows(t *testing.T) {
+	t.Parallel()
 	c := Start(t)
 	addMachine(t, c, "linux", 64, nil)
 	addMachine(t, c, "dc", 64, &apipb.VmHardware{Os: "windows", Firmware: "bios", Tpm: new(false)})

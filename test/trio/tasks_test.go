@@ -16,6 +16,7 @@ import (
 // Regression: the cluster refused the rename only after the directory had been renamed, so the VM no longer
 // started.
 func TestRefusedRenameLeavesTheDirectory(t *testing.T) {
+	t.Parallel()
 	c := Start(t)
 	api, ctx := c.Nodes[0].Root().Cluster, t.Context()
 	c.Machine(c.Nodes[0], "web")
@@ -37,6 +38,7 @@ func TestRefusedRenameLeavesTheDirectory(t *testing.T) {
 }
 
 func TestTasksAreListedWithTheirInitiator(t *testing.T) {
+	t.Parallel()
 	c := Start(t)
 	c.Machine(c.Nodes[1], "web")
 	api := c.Nodes[0].Root().Cluster

@@ -74,6 +74,7 @@ func (t trashTest) entries() []*apipb.TrashEntry {
 }
 
 func TestTrash(t *testing.T) {
+	t.Parallel()
 	c := Start(t)
 	admin := c.Administrator(c.Nodes[1]).Cluster
 	for _, step := range []struct {
