@@ -16,7 +16,7 @@ LAB     := ./test/e2e ./test/scenarios ./test/chaos ./test/lab
 # Packages whose tests compute for long and do not depend on time. They use the CPU time that the labs leave idle.
 COMPUTING := ./test/sim ./test ./test/installed ./cluster ./csv ./csv/volume ./resources ./quorum ./migration
 # The other packages that take longest. They start first, so that the short ones fill the gaps.
-LONGEST := ./migration/agent ./resources/vm ./cluster/keeper ./test/trio ./cluster/node ./disk/iscsi
+LONGEST := ./test/trio ./resources/vm ./migration/agent ./cluster/console ./cluster/keeper ./cluster/node ./disk/iscsi
 # Packages whose tests need root or QEMU throughout, or mostly wait for real time. `make quick` leaves them out.
 NOT_QUICK := ^quorate/(test/|cluster/(checkpoint|console|keeper|node)$$|csv/mount|disk/iscsi|migration/agent|protection/(capture|store)$$|resources/(vm|service)$$)
 # The packages that build QEMU's command line or send commands to it.
@@ -35,6 +35,8 @@ CONCURRENT = $(addprefix ./,$(sort $(dir $(shell git grep -lE '^\s*go [a-z]|\.Go
 # The packages with tests that need a server.
 WITH_SERVERS = $(addprefix ./,$(sort $(dir $(shell git grep -lE '^func Test\w+WithServer\b' -- '*_test.go'))))
 RACE_FLAGS ?= -short
+# The packages that take longest under the race detector, mostly in other programs or in the kernel. CI has no time for them.
+SLOW_RACE := ./cluster/checkpoint/ ./cluster/console/ ./cluster/keeper/ ./cmd/% ./csv/mount/ ./disk/% ./migration/% ./protection/% ./resources/%
 
 # npm is installed from Debian only where there is none: it comes with Node.js, which many have from elsewhere.
 NPM     := $(shell command -v npm >/dev/null || echo npm)
@@ -96,7 +98,7 @@ quick: deps ## the tests that need neither root nor QEMU
 test: test-deps build ## the tests of all packages, the simulator, the end-to-end tests and the main scenarios
 	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(RUNNER) -retry '^quorate/test/(e2e|scenarios|chaos|lab|trio)$$' -- \
 	  -background -count=1 -vet=off -p=2 -timeout=60m $(COMPUTING) + \
-	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(LAB) + -count=1 -vet=off -p=3 -parallel=4 -timeout=60m $(LONGEST) ./...
+	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(LAB) + -count=1 -vet=off -p=3 -parallel=4 -timeout=25m $(LONGEST) ./...
 
 .PHONY: test-with-servers
 test-with-servers: ## the tests that need sshd, PostgreSQL, Samba or OpenLDAP; their packages are installed, and may start these servers
@@ -107,7 +109,7 @@ test-with-servers: ## the tests that need sshd, PostgreSQL, Samba or OpenLDAP; t
 test-all: ## every suite, also the slow tests and those on emulated servers: several hours
 	$(MAKE) check test-with-servers
 	QUORATE_ALL=1 QUORATE_GUEST=1 $(MAKE) test SIM_FRESH=30
-	$(MAKE) -j1 race RACE_FLAGS= sim-mutants cover scenarios test-pairs chaos test-ansible test-nfs test-systemd test-newer-qemu test-real-provider test-nvme test-lio test-package test-servers
+	$(MAKE) -j1 race RACE_FLAGS= sim-mutants cover scenarios test-pairs test-states chaos test-ansible test-nfs test-systemd test-newer-qemu test-real-provider test-nvme test-lio test-package test-servers
 
 .PHONY: fuzz
 fuzz: deps ## run all fuzzers, for MINUTES=10 together
@@ -120,7 +122,11 @@ scenarios: lab-deps build ## failure scenarios on the lab, with a log of each st
 
 .PHONY: test-pairs
 test-pairs: lab-deps ## every ordered pair of operations on one VM, on the lab; RUN=first/second for some of them: half an hour
-	QUORATE_PAIRS=1 $(GO) test -count=1 -parallel 4 -timeout 60m ./test/pairs -run '/$(RUN)'
+	QUORATE_PAIRS=1 $(GO) test -count=1 -parallel 4 -timeout 90m ./test/pairs -skip TestEveryState -run '/$(RUN)'
+
+.PHONY: test-states
+test-states: lab-deps ## every operation on a VM in every state, on the lab; RUN=state/operation for some of them
+	QUORATE_PAIRS=1 $(GO) test -count=1 -parallel 4 -timeout 60m ./test/pairs -run 'TestEveryState/$(RUN)'
 
 .PHONY: chaos
 chaos: lab-deps build ## random commands and faults on the lab; SEED=n MINUTES=5 FAULTS=all WITHOUT=operations PROGRAMS=bin of another commit
@@ -131,10 +137,17 @@ chaos: lab-deps build ## random commands and faults on the lab; SEED=n MINUTES=5
 race: test-deps ## the packages with goroutines under the race detector, without the longest tests; RACE_FLAGS= for all
 	$(RUNNER) -- -race $(RACE_FLAGS) -vet=off -p=3 -parallel=4 -timeout=40m $(CONCURRENT)
 
+.PHONY: race-quick
+race-quick: ## the same without the packages that take longest
+	@$(MAKE) --no-print-directory race CONCURRENT='$(filter-out $(SLOW_RACE),$(CONCURRENT))'
+
 .PHONY: check
-check: test-deps ## format, lint with the checks of go vet, types of scripts, accessibility, import directions, package docs, generated code
-	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not formatted:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
+check: lint ## `make lint`, and the rules of the repository: import directions, package docs, the manual
 	$(GO) test -count=1 -vet=off ./test
+
+.PHONY: lint
+lint: test-deps ## format, lint with the checks of go vet, types of scripts, accessibility, generated code
+	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not formatted:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	@$(MAKE) --no-print-directory fresh
 	GOGC=300 $(GO) run $(LINT) run ./...
 	cd cluster/console/web && npm run --silent check

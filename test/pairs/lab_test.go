@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 func requireLab(t *testing.T) {
 	t.Helper()
 	if os.Getenv("QUORATE_PAIRS") == "" {
-		skip.OnRequest(t, "run `make test-pairs`")
+		skip.OnRequest(t, "run `make test-pairs` or `make test-states`")
 	}
 }
 
@@ -133,10 +133,16 @@ func must(t *testing.T, args ...string) {
 	}
 }
 
-// await polls until a condition holds.
+// await polls until a condition holds. Most conditions run clusterctl, so it polls at the rate for expensive checks.
 func await(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	if !wait.True(wait.Limit, func() bool { return holds() }) {
+	check := func() error {
+		if holds() {
+			return nil
+		}
+		return errors.New(what)
+	}
+	if wait.Poll(t.Context(), wait.Limit, check) != nil {
 		t.Fatalf("timed out waiting until %s; running tasks:\n%s", what, ctl(t, "task", "list", "--running").Stdout)
 	}
 }
