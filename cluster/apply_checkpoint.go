@@ -236,6 +236,12 @@ func (d *Database) checkpointsAdopt(c *pb.Command, k *pb.CheckpointsAdopt) *pb.R
 	if res != nil {
 		return res
 	}
+	if k.AfterRestore != 0 {
+		if g.InterruptedRestore == k.AfterRestore {
+			g.InterruptedRestore = 0
+		}
+		return ok()
+	}
 	was, found := g.Checkpoints, StoredCheckpoints(k.Checkpoints)
 	switch {
 	case found.Revision <= was.GetRevision():

@@ -30,7 +30,15 @@ type (
 	// WatchCheckpoints measures a VM's layers, reports any warnings, and waits until the next measurement is
 	// due.
 	WatchCheckpoints struct{ Group string }
+	// AdoptAfterRestore gives the database the checkpoints in a VM's directory, which an interrupted restore may have replaced.
+	AdoptAfterRestore struct {
+		Group string
+		Task  uint64
+	}
 )
+
+// Lane implements Action.
+func (a AdoptAfterRestore) Lane() string { return storageLane(a.Group) }
 
 // Lane implements Action. All actions that change a VM's disks share this lane.
 func (a TendCheckpoints) Lane() string { return storageLane(a.Group) }
@@ -41,6 +49,9 @@ func (a WatchCheckpoints) Lane() string { return "checkpoints/" + a.Group }
 // withCheckpoints adds the actions for the checkpoints of a VM that this node owns to its other
 // actions, and removes those that must wait for them.
 func withCheckpoints(s *pb.State, l Local, g *pb.Group, others []Action) []Action {
+	if g.InterruptedRestore != 0 && l.Lease && volumesUsable(l, g) {
+		others = append(others, AdoptAfterRestore{Group: g.Name, Task: g.InterruptedRestore})
+	}
 	cp := g.Checkpoints
 	if cp == nil {
 		return others

@@ -123,6 +123,8 @@ func (a *Agent) doForMachine(ctx context.Context, act cluster.Action) error {
 		return a.Backups.Clean(ctx, act)
 	case cluster.TendCheckpoints:
 		return a.Checkpoints.Tend(ctx, act)
+	case cluster.AdoptAfterRestore:
+		return a.Checkpoints.AdoptAfterRestore(ctx, act)
 	case cluster.FillDisks:
 		return a.fillDisks(ctx, act.Group)
 	case cluster.WatchCheckpoints:

@@ -81,6 +81,16 @@ func (w *Worker) Adopt(ctx context.Context, group, folder string) (*pb.Checkpoin
 	return index, err
 }
 
+// AdoptAfterRestore implements the action. A damaged list is left to the VM's next start, which reports it.
+func (w *Worker) AdoptAfterRestore(ctx context.Context, act cluster.AdoptAfterRestore) error {
+	if _, err := w.Adopt(ctx, act.Group, w.Node.HomeOf(act.Group)); err != nil && !replica.IsRefused(err) {
+		return errors.Join(err, w.Clock.Wait(ctx, retryAfter, nil, nil))
+	}
+	done := &pb.CheckpointsAdopt{Group: act.Group, AfterRestore: act.Task}
+	_, err := w.Node.Propose(ctx, &pb.Command{Kind: &pb.Command_CheckpointsAdopt{CheckpointsAdopt: done}})
+	return err
+}
+
 // Settle synchronizes a VM's checkpoint index with the database. The owner calls it after committing the VM's
 // start or the start of checkpoint work, so its replica has the current layers.
 func (w *Worker) Settle(ctx context.Context, group, folder string) error {

@@ -11311,51 +11311,52 @@ func (x *Pauses) GetLongestMs() int64 {
 }
 
 type Group struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Type           string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"` // "vm", "cluster", "role"
-	Volume         string                 `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`
-	Folder         string                 `protobuf:"bytes,4,opt,name=folder,proto3" json:"folder,omitempty"` // the VM's directory on the volume
-	Desire         Desire                 `protobuf:"varint,5,opt,name=desire,proto3,enum=quorate.cluster.v1.Desire" json:"desire,omitempty"`
-	Owner          uint64                 `protobuf:"varint,6,opt,name=owner,proto3" json:"owner,omitempty"`
-	Epoch          uint64                 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"` // raised with each owner
-	Status         *GroupStatus           `protobuf:"bytes,8,opt,name=status,proto3" json:"status,omitempty"`
-	Migration      *Migration             `protobuf:"bytes,9,opt,name=migration,proto3" json:"migration,omitempty"`
-	MemoryMib      uint64                 `protobuf:"varint,10,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
-	Restarts       uint32                 `protobuf:"varint,11,opt,name=restarts,proto3" json:"restarts,omitempty"`                            // failed starts since the group was last online
-	NotBeforeMs    int64                  `protobuf:"varint,12,opt,name=not_before_ms,json=notBeforeMs,proto3" json:"not_before_ms,omitempty"` // earliest time of the next start
-	HardStop       bool                   `protobuf:"varint,13,opt,name=hard_stop,json=hardStop,proto3" json:"hard_stop,omitempty"`
-	Address        string                 `protobuf:"bytes,50,opt,name=address,proto3" json:"address,omitempty"`                             // the address of the cluster group
-	StorageMove    *StorageMove           `protobuf:"bytes,152,opt,name=storage_move,json=storageMove,proto3" json:"storage_move,omitempty"` // the latest storage move
-	Cards          *Cards                 `protobuf:"bytes,170,opt,name=cards,proto3" json:"cards,omitempty"`                                // unset: not known
-	Saving         *Saving                `protobuf:"bytes,160,opt,name=saving,proto3" json:"saving,omitempty"`                              // set while the VM's memory is written to its volume
-	Saved          *SavedState            `protobuf:"bytes,161,opt,name=saved,proto3" json:"saved,omitempty"`                                // set while the VM has a saved state to resume from
-	NotSaved       string                 `protobuf:"bytes,162,opt,name=not_saved,json=notSaved,proto3" json:"not_saved,omitempty"`          // why the latest save or quick migration failed, or empty
-	CodedNotSaved  *messagepb.Message     `protobuf:"bytes,3162,opt,name=coded_not_saved,json=codedNotSaved,proto3" json:"coded_not_saved,omitempty"`
-	Asked          uint64                 `protobuf:"varint,190,opt,name=asked,proto3" json:"asked,omitempty"`                                // the ID of the disarm period in which an administrator requested a start anyway
-	Resumed        uint64                 `protobuf:"varint,163,opt,name=resumed,proto3" json:"resumed,omitempty"`                            // the epoch in which the saved state was consumed; cleared once the VM is seen running or boots again
-	Policy         *GroupPolicy           `protobuf:"bytes,200,opt,name=policy,proto3" json:"policy,omitempty"`                               // unset: the default policy
-	Failovers      []*Failover            `protobuf:"bytes,201,rep,name=failovers,proto3" json:"failovers,omitempty"`                         // the failovers after the group's own failures, within the period of its policy
-	DiskVolumes    []string               `protobuf:"bytes,1660,rep,name=disk_volumes,json=diskVolumes,proto3" json:"disk_volumes,omitempty"` // the volumes of the disks outside the VM's directory, sorted
-	Cpus           uint32                 `protobuf:"varint,210,opt,name=cpus,proto3" json:"cpus,omitempty"`                                  // vCPUs; 0: not known
-	Away           uint64                 `protobuf:"varint,202,opt,name=away,proto3" json:"away,omitempty"`                                  // the group's node before it failed over; 0: it has not failed over, or was moved since
-	BalancedMs     int64                  `protobuf:"varint,240,opt,name=balanced_ms,json=balancedMs,proto3" json:"balanced_ms,omitempty"`    // when the VM was last migrated for load balancing
-	Resources      []*Resource            `protobuf:"bytes,260,rep,name=resources,proto3" json:"resources,omitempty"`                         // the resources of a group of resources, in the order in which they were added
-	Backups        *Backups               `protobuf:"bytes,1020,opt,name=backups,proto3" json:"backups,omitempty"`
-	Health         *GuestHealth           `protobuf:"bytes,320,opt,name=health,proto3" json:"health,omitempty"`                                       // the latest health check results from the owner
-	Answers        []*WatchAnswer         `protobuf:"bytes,321,rep,name=answers,proto3" json:"answers,omitempty"`                                     // the responses to failed health checks, within the period of the policy
-	Next           *MachineSize           `protobuf:"bytes,700,opt,name=next,proto3" json:"next,omitempty"`                                           // the size at the next start; unset: unchanged
-	StopTimeoutMs  int64                  `protobuf:"varint,701,opt,name=stop_timeout_ms,json=stopTimeoutMs,proto3" json:"stop_timeout_ms,omitempty"` // the shutdown timeout for the current stop; 0: the timeout in the VM's settings
-	Checkpoints    *Checkpoints           `protobuf:"bytes,1000,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                            // unset: the VM never had checkpoints
-	Identity       *MachineIdentity       `protobuf:"bytes,1440,opt,name=identity,proto3" json:"identity,omitempty"`                                  // the identity with which the VM runs or last ran; no other group shares a part of it
-	LostFiles      []string               `protobuf:"bytes,1441,rep,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`               // files that were deleted while the VM runs with them
-	Control        *Control               `protobuf:"bytes,1700,opt,name=control,proto3" json:"control,omitempty"`
-	Tags           []string               `protobuf:"bytes,1701,rep,name=tags,proto3" json:"tags,omitempty"` // a copy of the tags in the VM's settings
-	Guest          *GuestInfo             `protobuf:"bytes,1702,opt,name=guest,proto3" json:"guest,omitempty"`
-	HeldByShutdown bool                   `protobuf:"varint,1703,opt,name=held_by_shutdown,json=heldByShutdown,proto3" json:"held_by_shutdown,omitempty"` // the cluster's shutdown has saved or stopped the group, and starts it again
-	Check          *MachineCheck          `protobuf:"bytes,2240,opt,name=check,proto3" json:"check,omitempty"`                                            // unset: no owner has checked the VM yet
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Name               string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Type               string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"` // "vm", "cluster", "role"
+	Volume             string                 `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`
+	Folder             string                 `protobuf:"bytes,4,opt,name=folder,proto3" json:"folder,omitempty"` // the VM's directory on the volume
+	Desire             Desire                 `protobuf:"varint,5,opt,name=desire,proto3,enum=quorate.cluster.v1.Desire" json:"desire,omitempty"`
+	Owner              uint64                 `protobuf:"varint,6,opt,name=owner,proto3" json:"owner,omitempty"`
+	Epoch              uint64                 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"` // raised with each owner
+	Status             *GroupStatus           `protobuf:"bytes,8,opt,name=status,proto3" json:"status,omitempty"`
+	Migration          *Migration             `protobuf:"bytes,9,opt,name=migration,proto3" json:"migration,omitempty"`
+	MemoryMib          uint64                 `protobuf:"varint,10,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
+	Restarts           uint32                 `protobuf:"varint,11,opt,name=restarts,proto3" json:"restarts,omitempty"`                            // failed starts since the group was last online
+	NotBeforeMs        int64                  `protobuf:"varint,12,opt,name=not_before_ms,json=notBeforeMs,proto3" json:"not_before_ms,omitempty"` // earliest time of the next start
+	HardStop           bool                   `protobuf:"varint,13,opt,name=hard_stop,json=hardStop,proto3" json:"hard_stop,omitempty"`
+	Address            string                 `protobuf:"bytes,50,opt,name=address,proto3" json:"address,omitempty"`                             // the address of the cluster group
+	StorageMove        *StorageMove           `protobuf:"bytes,152,opt,name=storage_move,json=storageMove,proto3" json:"storage_move,omitempty"` // the latest storage move
+	Cards              *Cards                 `protobuf:"bytes,170,opt,name=cards,proto3" json:"cards,omitempty"`                                // unset: not known
+	Saving             *Saving                `protobuf:"bytes,160,opt,name=saving,proto3" json:"saving,omitempty"`                              // set while the VM's memory is written to its volume
+	Saved              *SavedState            `protobuf:"bytes,161,opt,name=saved,proto3" json:"saved,omitempty"`                                // set while the VM has a saved state to resume from
+	NotSaved           string                 `protobuf:"bytes,162,opt,name=not_saved,json=notSaved,proto3" json:"not_saved,omitempty"`          // why the latest save or quick migration failed, or empty
+	CodedNotSaved      *messagepb.Message     `protobuf:"bytes,3162,opt,name=coded_not_saved,json=codedNotSaved,proto3" json:"coded_not_saved,omitempty"`
+	Asked              uint64                 `protobuf:"varint,190,opt,name=asked,proto3" json:"asked,omitempty"`                                // the ID of the disarm period in which an administrator requested a start anyway
+	Resumed            uint64                 `protobuf:"varint,163,opt,name=resumed,proto3" json:"resumed,omitempty"`                            // the epoch in which the saved state was consumed; cleared once the VM is seen running or boots again
+	Policy             *GroupPolicy           `protobuf:"bytes,200,opt,name=policy,proto3" json:"policy,omitempty"`                               // unset: the default policy
+	Failovers          []*Failover            `protobuf:"bytes,201,rep,name=failovers,proto3" json:"failovers,omitempty"`                         // the failovers after the group's own failures, within the period of its policy
+	DiskVolumes        []string               `protobuf:"bytes,1660,rep,name=disk_volumes,json=diskVolumes,proto3" json:"disk_volumes,omitempty"` // the volumes of the disks outside the VM's directory, sorted
+	Cpus               uint32                 `protobuf:"varint,210,opt,name=cpus,proto3" json:"cpus,omitempty"`                                  // vCPUs; 0: not known
+	Away               uint64                 `protobuf:"varint,202,opt,name=away,proto3" json:"away,omitempty"`                                  // the group's node before it failed over; 0: it has not failed over, or was moved since
+	BalancedMs         int64                  `protobuf:"varint,240,opt,name=balanced_ms,json=balancedMs,proto3" json:"balanced_ms,omitempty"`    // when the VM was last migrated for load balancing
+	Resources          []*Resource            `protobuf:"bytes,260,rep,name=resources,proto3" json:"resources,omitempty"`                         // the resources of a group of resources, in the order in which they were added
+	Backups            *Backups               `protobuf:"bytes,1020,opt,name=backups,proto3" json:"backups,omitempty"`
+	Health             *GuestHealth           `protobuf:"bytes,320,opt,name=health,proto3" json:"health,omitempty"`                                       // the latest health check results from the owner
+	Answers            []*WatchAnswer         `protobuf:"bytes,321,rep,name=answers,proto3" json:"answers,omitempty"`                                     // the responses to failed health checks, within the period of the policy
+	Next               *MachineSize           `protobuf:"bytes,700,opt,name=next,proto3" json:"next,omitempty"`                                           // the size at the next start; unset: unchanged
+	StopTimeoutMs      int64                  `protobuf:"varint,701,opt,name=stop_timeout_ms,json=stopTimeoutMs,proto3" json:"stop_timeout_ms,omitempty"` // the shutdown timeout for the current stop; 0: the timeout in the VM's settings
+	Checkpoints        *Checkpoints           `protobuf:"bytes,1000,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                            // unset: the VM never had checkpoints
+	Identity           *MachineIdentity       `protobuf:"bytes,1440,opt,name=identity,proto3" json:"identity,omitempty"`                                  // the identity with which the VM runs or last ran; no other group shares a part of it
+	LostFiles          []string               `protobuf:"bytes,1441,rep,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`               // files that were deleted while the VM runs with them
+	Control            *Control               `protobuf:"bytes,1700,opt,name=control,proto3" json:"control,omitempty"`
+	Tags               []string               `protobuf:"bytes,1701,rep,name=tags,proto3" json:"tags,omitempty"` // a copy of the tags in the VM's settings
+	Guest              *GuestInfo             `protobuf:"bytes,1702,opt,name=guest,proto3" json:"guest,omitempty"`
+	HeldByShutdown     bool                   `protobuf:"varint,1703,opt,name=held_by_shutdown,json=heldByShutdown,proto3" json:"held_by_shutdown,omitempty"`           // the cluster's shutdown has saved or stopped the group, and starts it again
+	Check              *MachineCheck          `protobuf:"bytes,2240,opt,name=check,proto3" json:"check,omitempty"`                                                      // unset: no owner has checked the VM yet
+	InterruptedRestore uint64                 `protobuf:"varint,2241,opt,name=interrupted_restore,json=interruptedRestore,proto3" json:"interrupted_restore,omitempty"` // the task of a restore that failed in its last step, until the owner has read the directory
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
@@ -11680,6 +11681,13 @@ func (x *Group) GetCheck() *MachineCheck {
 		return x.Check
 	}
 	return nil
+}
+
+func (x *Group) GetInterruptedRestore() uint64 {
+	if x != nil {
+		return x.InterruptedRestore
+	}
+	return 0
 }
 
 // Watch configures a VM's health checks and the response to a failure. If any check is set, QEMU itself is
@@ -25382,6 +25390,7 @@ type CheckpointsAdopt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Checkpoints   *Checkpoints           `protobuf:"bytes,2,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`
+	AfterRestore  uint64                 `protobuf:"varint,2240,opt,name=after_restore,json=afterRestore,proto3" json:"after_restore,omitempty"` // instead of checkpoints: the directory was read after this Group.interrupted_restore
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -25428,6 +25437,13 @@ func (x *CheckpointsAdopt) GetCheckpoints() *Checkpoints {
 		return x.Checkpoints
 	}
 	return nil
+}
+
+func (x *CheckpointsAdopt) GetAfterRestore() uint64 {
+	if x != nil {
+		return x.AfterRestore
+	}
+	return 0
 }
 
 // Fill says from where the files of a VM's disks are copied while the VM may already run.
@@ -29794,7 +29810,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06counts\x18\x01 \x03(\rR\x06counts\x12\x17\n" +
 	"\alast_ms\x18\x02 \x01(\x03R\x06lastMs\x12\x1d\n" +
 	"\n" +
-	"longest_ms\x18\x03 \x01(\x03R\tlongestMs\"\xcb\x0e\n" +
+	"longest_ms\x18\x03 \x01(\x03R\tlongestMs\"\x83\x0f\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x16\n" +
@@ -29841,7 +29857,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04tags\x18\xa5\r \x03(\tB\x04\x88\xb5\x18\x10R\x04tags\x12:\n" +
 	"\x05guest\x18\xa6\r \x01(\v2\x1d.quorate.cluster.v1.GuestInfoB\x04\x88\xb5\x18\x10R\x05guest\x12/\n" +
 	"\x10held_by_shutdown\x18\xa7\r \x01(\bB\x04\x88\xb5\x18\x10R\x0eheldByShutdown\x12=\n" +
-	"\x05check\x18\xc0\x11 \x01(\v2 .quorate.cluster.v1.MachineCheckB\x04\x88\xb5\x18\x11R\x05check:\x04\x88\xb5\x18\x01\"\xe3\x01\n" +
+	"\x05check\x18\xc0\x11 \x01(\v2 .quorate.cluster.v1.MachineCheckB\x04\x88\xb5\x18\x11R\x05check\x126\n" +
+	"\x13interrupted_restore\x18\xc1\x11 \x01(\x04B\x04\x88\xb5\x18\x11R\x12interruptedRestore:\x04\x88\xb5\x18\x01\"\xe3\x01\n" +
 	"\x05Watch\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\bR\x05agent\x12\x12\n" +
 	"\x04disk\x18\x02 \x01(\bR\x04disk\x12\x18\n" +
@@ -30930,10 +30947,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\arequest\x18\x05 \x01(\x04R\arequest\x12\x14\n" +
 	"\x05fault\x18\x06 \x01(\tR\x05fault\x128\n" +
 	"\vcoded_fault\x18\xbe\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\n" +
-	"codedFault\"k\n" +
+	"codedFault\"\x97\x01\n" +
 	"\x10CheckpointsAdopt\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12A\n" +
-	"\vcheckpoints\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.CheckpointsR\vcheckpoints\"\xe1\x01\n" +
+	"\vcheckpoints\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.CheckpointsR\vcheckpoints\x12*\n" +
+	"\rafter_restore\x18\xc0\x11 \x01(\x04B\x04\x88\xb5\x18\x11R\fafterRestore\"\xe1\x01\n" +
 	"\x04Fill\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x126\n" +
 	"\x06source\x18\x02 \x01(\v2\x1e.quorate.cluster.v1.FillSourceR\x06source\x129\n" +
