@@ -132,11 +132,12 @@ func Node(s *pb.State, n *pb.Node, vote bool) *apipb.NodeInfo {
 			out.Coordinates = append(out.Coordinates, name)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
-		if s.Groups[name].Owner == n.Id {
+	for name, g := range s.Groups {
+		if g.Owner == n.Id {
 			out.Groups = append(out.Groups, name)
 		}
 	}
+	slices.Sort(out.Groups)
 	return out
 }
 

@@ -1,6 +1,8 @@
 package answer
 
 import (
+	"google.golang.org/protobuf/proto"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -180,4 +182,36 @@ func TestAcknowledgementEndsWithItsTimeAndWhenTheProblemSpreads(t *testing.T) {
 	if status := judged(s, verdictNow); status.Verdict != Weak {
 		t.Errorf("with a second VM in trouble the verdict is %s, want a warning: %v", status.Verdict, status.Problems)
 	}
+}
+
+// BenchmarkVerdict judges the largest cluster, beside the rest of the status that the verdict is added to.
+func BenchmarkVerdict(b *testing.B) {
+	const nodes, vms = 64, 4000
+	s := wellCluster()
+	for id := uint64(1); id <= nodes; id++ {
+		n := proto.CloneOf(s.Nodes[1])
+		n.Id = id
+		n.Name = fmt.Sprint("s", id)
+		n.Facts.MemoryMib = 256 << 10
+		s.Nodes[id] = n
+		s.Volumes["V"].Status[id] = &pb.VolumeStatus{State: "direct"}
+	}
+	for i := range uint64(vms) {
+		g := runningVM(fmt.Sprint("vm", i))
+		g.Owner = 1 + i%nodes
+		g.Status.Node = g.Owner
+		s.Groups[g.Name] = g
+	}
+	b.Run("without", func(b *testing.B) {
+		for b.Loop() {
+			AddObjects(&apipb.StatusResponse{}, s, nil, verdictNow)
+		}
+	})
+	b.Run("with", func(b *testing.B) {
+		for b.Loop() {
+			if status := judged(s, verdictNow); status.Verdict != healthy {
+				b.Fatalf("the verdict is %s: %v", status.Verdict, status.Problems)
+			}
+		}
+	})
 }
