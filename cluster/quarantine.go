@@ -114,7 +114,7 @@ func (d *Database) refuseQuarantined(to, from uint64) *pb.Result {
 // takeoverPending reports whether other nodes are about to take over groups of a quarantined node
 // that is down. It does not come up before that, because it would start them itself.
 func takeoverPending(s *pb.State, h *Holdings, n *pb.Node, wallMS int64) bool {
-	if !quarantined(n) || disarmed(s) != nil {
+	if !quarantined(n) || disarmed(s) != nil || shuttingDown(s) { // in both states, VMs keep their owners
 		return false
 	}
 	with := placing{s: s, now: map[string]uint64{}, wallMS: wallMS}

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"testing"
+
+	pb "quorate/cluster/clusterpb"
 )
 
 // TestQuarantinedNodeLeavesItsGroupsToOthers checks that a quarantined node does not come up while another
@@ -30,6 +32,11 @@ func TestQuarantinedNodeLeavesItsGroupsToOthers(t *testing.T) {
 	if comes() {
 		t.Error("the quarantined node comes up although s1 can take over its VM")
 	}
+	p.State().Cluster.Shutdown = &pb.Shutdown{Phase: pb.ShutdownPhase_SHUTDOWN_PHASE_DOWN}
+	if !comes() {
+		t.Error("the quarantined node does not come up in a cluster that is shut down, where no node takes over its VM")
+	}
+	p.State().Cluster.Shutdown = nil
 	p.State().Groups["web"].MemoryMib = 4096
 	if !comes() {
 		t.Error("the quarantined node does not come up although no other node can take over its VM")
