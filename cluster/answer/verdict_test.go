@@ -1,12 +1,13 @@
 package answer
 
 import (
-	"google.golang.org/protobuf/proto"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"time"
 	"bufio"
 	"cmp"
 	"context"
@@ -15,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // Actions of an event that end a test or a package (`go doc cmd/test2json`).
