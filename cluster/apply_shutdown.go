@@ -25,6 +25,9 @@ const (
 // inShutdown is the reason why something waits during a shutdown.
 const inShutdown = "the cluster is shut down"
 
+// shortUptime is how long a node may wait for the others after a restart of noded without a reboot, and still end a shutdown.
+const shortUptime = time.Hour
+
 // maxWhyBytes limits the reason of a shutdown.
 const maxWhyBytes = 256
 
@@ -216,7 +219,8 @@ func (d *Database) restartAfterShutdown(c *pb.Command, why message.Text) {
 }
 
 // reportPowerOn reports that this node has restarted since the shutdown began. The start time of noded counts too: without noded,
-// a node runs nothing, as after a reboot. That time is compared with another node's clock, so the node must also have a new epoch.
+// a node runs nothing, as after a reboot. That time is compared with another node's clock, so something else must confirm it: a new
+// epoch, or a short uptime of noded. No node gets a new epoch if all restart at once.
 func reportPowerOn(s *pb.State, l Local) []Action {
 	x := shutdownOf(s)
 	boot, awaited := x.GetAwaited()[l.Node]
@@ -224,7 +228,8 @@ func reportPowerOn(s *pb.State, l Local) []Action {
 		return nil
 	}
 	epoch, known := x.Epochs[l.Node]
-	nodedRestarted := l.KeeperStartedMS > x.SinceMs && (!known || l.KeeperEpoch != epoch)
+	uptime := time.Duration(l.WallMS-l.KeeperStartedMS) * time.Millisecond
+	nodedRestarted := l.KeeperStartedMS > x.SinceMs && (!known || l.KeeperEpoch != epoch || uptime < shortUptime)
 	if !nodedRestarted && (boot == "" || l.BootID == "" || l.BootID == boot) {
 		return nil
 	}

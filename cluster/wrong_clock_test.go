@@ -29,6 +29,11 @@ func TestShutdownIsNotEndedByAClock(t *testing.T) {
 	d := newDB(t)
 	d.must(&pb.Command{AtMs: t0.AddDate(-7, 0, 0).UnixMilli(), Kind: &pb.Command_ShutdownBegin{ShutdownBegin: &pb.ShutdownBegin{}}})
 	l := Local{Node: 2, Lease: true, KeeperEpoch: d.s.Nodes[2].Epoch, KeeperStartedMS: t0.UnixMilli()}
+	l.WallMS = t0.Add(time.Minute).UnixMilli()
+	if acts := reportPowerOn(d.s, l); len(acts) != 1 {
+		t.Errorf("a node whose noded has just started at the same epoch reports %v, want that it is back", acts)
+	}
+	l.WallMS = t0.AddDate(0, 0, 1).UnixMilli()
 	if acts := reportPowerOn(d.s, l); len(acts) > 0 {
 		t.Errorf("a node whose noded never stopped reports %v, want nothing", acts)
 	}
