@@ -82,7 +82,6 @@ func TestScheduleRemovesExpiredPointsFromAFullTarget(t *testing.T) {
 }
 
 func TestRenamedVMIsFetchedByItsNewName(t *testing.T) {
-	t.Parallel()
 	if _, err := exec.LookPath("rclone"); err != nil {
 		t.Skip("it needs rclone")
 	}
