@@ -48,7 +48,7 @@ func (s *Store) Archive(ctx context.Context, machine string, to Archive) ([]stri
 		if err != nil {
 			return nil, err
 		}
-		defer lock.Close()
+		defer release(lock)
 		there, err := to.Indexes(j.ctx, machine)
 		if err != nil {
 			return nil, err

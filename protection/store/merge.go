@@ -130,7 +130,7 @@ func (c *chains) commitImage(top layer, base string) error {
 	if err != nil {
 		return err
 	}
-	defer f.Close()
+	defer release(f)
 	growth, err := commitGrowth(f, top)
 	if err == nil {
 		err = c.dir.checkSpace(growth)

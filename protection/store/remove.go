@@ -58,7 +58,7 @@ func (s *Store) RemovePoints(ctx context.Context, machine string, ids ...string)
 		if err != nil {
 			return r, err
 		}
-		defer lock.Close()
+		defer release(lock)
 		for _, id := range ids {
 			if err := d.hide(j, id); errors.Is(err, ErrHeld) || errors.Is(err, ErrInUse) {
 				r.Refused = errors.Join(r.Refused, err)
@@ -81,7 +81,7 @@ func (s *Store) RemovePoints(ctx context.Context, machine string, ids ...string)
 	return r, err
 }
 
-// lock opens a file for writing, and locks it until it is closed.
+// lock opens a file for writing, and locks it until release.
 func (d dir) lock(name string, flags int) (*os.File, error) {
 	f, err := d.OpenFile(name, os.O_RDWR|flags, fileMode)
 	if err != nil {
@@ -94,6 +94,13 @@ func (d dir) lock(name string, flags int) (*os.File, error) {
 		return nil, errors.Join(fmt.Errorf("lock %s: %w", f.Name(), err), f.Close())
 	}
 	return f, nil
+}
+
+// release unlocks and closes a file. Closing alone keeps the lock for as long as a child process, between its fork and its exec, has a
+// copy of the descriptor (flock(2), "DESCRIPTION").
+func release(f *os.File) {
+	_ = unix.Flock(int(f.Fd()), unix.LOCK_UN) // if this fails, the lock still ends with the descriptors
+	_ = f.Close()
 }
 
 func held(p protection.Point) bool { return time.Now().Before(p.HoldUntil) }

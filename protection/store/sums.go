@@ -179,10 +179,10 @@ func (all sums) differences(j *job, other sums, size int64) (list []protection.E
 // openFiles are files that are closed together.
 type openFiles []*os.File
 
-// Close closes them; none was written.
+// Close unlocks and closes them; none was written.
 func (o *openFiles) Close() error {
 	for _, f := range *o {
-		_ = f.Close()
+		release(f)
 	}
 	*o = nil
 	return nil

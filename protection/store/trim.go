@@ -39,7 +39,7 @@ func (d dir) trimDisk(j *job, all []entry, l link, noHoles bool) error {
 	if err != nil {
 		return err
 	}
-	defer f.Close()
+	defer release(f)
 	info, err := f.Stat()
 	if err != nil {
 		return err
