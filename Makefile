@@ -142,15 +142,18 @@ race-quick: ## the same without the packages that take longest
 	@$(MAKE) --no-print-directory race CONCURRENT='$(filter-out $(SLOW_RACE),$(CONCURRENT))'
 
 .PHONY: check
-check: lint ## `make lint`, and the rules of the repository: import directions, package docs, the manual
+check: lint accessible ## `make lint accessible`, and the rules of the repository: import directions, package docs, the manual
 	$(GO) test -count=1 -vet=off ./test
 
 .PHONY: lint
-lint: test-deps ## format, lint with the checks of go vet, types of scripts, accessibility, generated code
+lint: test-deps ## format, lint with the checks of go vet, types of scripts, generated code
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not formatted:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	@$(MAKE) --no-print-directory fresh
 	GOGC=300 $(GO) run $(LINT) run ./...
 	cd cluster/console/web && npm run --silent check
+
+.PHONY: accessible
+accessible: test-deps ## the accessibility of the console's pages, in a browser
 	QUORATE_ALL=1 $(GO) test -count=1 -vet=off ./cluster/console -run TestPagesAreAccessible
 
 .PHONY: sim
