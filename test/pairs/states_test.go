@@ -40,7 +40,7 @@ var vmStates = map[string]vmState{
 	"excluded-disk": {fixture: fixture{running: true, excluded: true}, shown: "online", refuses: needOff},
 	"paused": {
 		fixture: fixture{running: true}, enter: "vm pause VM", shown: "paused",
-		refuses: needOff + " migration checkpoint replication failover", waits: "backup",
+		refuses: needOff + " migration storage-move attach checkpoint replication failover", waits: "backup",
 	},
 	"saved": {
 		fixture: fixture{running: true}, enter: "vm save VM", shown: "saved",
