@@ -398,6 +398,7 @@ func (a *Agent) startMachine(ctx context.Context, act cluster.StartMachine) erro
 	hold.At(ctx, "start", act.Group)
 	folder := a.HomeOf(act.Group) // read after the commit: from then on the directory does not move until the VM runs
 	began := a.now()
+	a.sizes.reread(ctx, act.Group, folder)
 	err = a.startProcess(ctx, folder, act, res.Number)
 	if err == nil {
 		a.Log.Info("VM started", zap.String("name", act.Group), zap.Uint64("epoch", act.Epoch), zap.Uint64("saved", act.Saved),

@@ -125,6 +125,18 @@ func (z *sizes) readOne(name, folder string) (tags []string, known bool) {
 	return s.Tags, true
 }
 
+// reread updates the size of a VM that is about to start. An older one would look like a change that waits for the next start.
+// z is nil in the simulator.
+func (z *sizes) reread(ctx context.Context, name, folder string) {
+	if z == nil {
+		return
+	}
+	_, _ = Awaited(ctx, func() (struct{}, error) { // the start reports a volume that hangs
+		z.readOne(name, folder)
+		return struct{}{}, nil
+	})
+}
+
 // SizeNow returns a VM's size from its current settings file, or nil if the file cannot be read.
 func (a *Agent) SizeNow(ctx context.Context, name string) *pb.MachineSize {
 	ctx, cancel := context.WithTimeout(ctx, SettingsRead)
