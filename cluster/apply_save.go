@@ -9,6 +9,9 @@ import (
 	"quorate/internal/mutant"
 )
 
+// pausedStaysFormat is the format from which a paused VM refuses a quick migration. Earlier formats resume it.
+const pausedStaysFormat = 17
+
 // A VM's memory is valid either in a file on its volume or in one process, never in both. The commands below
 // transfer it: groupSaved to the file, groupResume to a process. The last one committed decides which copy
 // may continue, and the other never runs again. A failure before the command changes nothing. After a failure
@@ -24,6 +27,9 @@ func (d *Database) groupSave(c *pb.Command, k *pb.GroupSave) *pb.Result {
 	}
 	if res := d.refuseSave(g); res != nil {
 		return res
+	}
+	if k.To != 0 && pausedOnRequest(g) && FormatOf(d.s) >= pausedStaysFormat { // its guest would run on the target
+		return refuse(pb.Code_CODE_REFUSED, catalog.ResumeItFirst.With(g.Name))
 	}
 	if res := d.refuseTarget(g, k.To); res != nil {
 		return res

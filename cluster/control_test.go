@@ -74,6 +74,16 @@ func TestPausedVMIsResumedBeforeWhatNeedsItsGuest(t *testing.T) {
 	}
 }
 
+func TestQuickMigrationDoesNotResumeAPausedVM(t *testing.T) {
+	d := withPausedVM(t)
+	d.refused(saveOf(1), "vm resume sql")
+	if g := d.s.Groups["sql"]; !pausedOnRequest(g) || !g.Control.GetPaused() {
+		t.Errorf("the VM after the refusal = %v, want it paused", g)
+	}
+	d.s.Cluster.Format = pausedStaysFormat - 1
+	d.must(saveOf(1))
+}
+
 func TestPowerOfAPausedVMIsCutWithoutResumingIt(t *testing.T) {
 	d := withPausedVM(t)
 	hard := desire("sql", pb.Desire_DESIRE_STOPPED)

@@ -80,11 +80,17 @@ func (h *Handlers) BackupAttach(
 func runningOn(r reading, name string) (owner uint64, err error) {
 	r.m.DB.View(func(s *pb.State) {
 		g := s.Groups[name]
+		isPaused := g.GetStatus().GetState() == pb.GroupState_GROUP_STATE_PAUSED
 		switch tooOld := cluster.Has(s, cluster.AttachFormat); {
 		case tooOld != nil:
 			err = rpcerr.Refused(catalog.AttachImpossible.Err(tooOld))
 		case g.GetType() != cluster.TypeVM:
 			err = rpcerr.NotFound(catalog.AttachTargetMissing.Err(name))
+		case isPaused && g.Status.Detail == cluster.PausedOnRequest:
+			err = rpcerr.Refused(catalog.ResumeItFirst.Err(name))
+		case isPaused:
+			fault := catalog.ColonReason.With(g.Status.CodedDetail.Text(g.Status.Detail))
+			err = rpcerr.Refused(catalog.PausedByFault.Err(name, catalog.ParticipleAttached.With(), fault))
 		case g.Desire != pb.Desire_DESIRE_STARTED || g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE:
 			err = rpcerr.Refused(catalog.AttachTargetOff.Err(name))
 		}

@@ -35,12 +35,12 @@ var vmStates = map[string]vmState{
 	"off":         {shown: "offline", refuses: needProcess + " save"},
 	"checkpoints": {fixture: fixture{running: true, checkpoints: true}, shown: "online", refuses: needOff + " disk-change"},
 	"checkpoints-off": {
-		fixture: fixture{checkpoints: true}, shown: "offline", refuses: needProcess + " save restore disk-change template",
+		fixture: fixture{checkpoints: true}, shown: "offline", refuses: needProcess + " save restore disk-change",
 	},
 	"excluded-disk": {fixture: fixture{running: true, excluded: true}, shown: "online", refuses: needOff},
 	"paused": {
 		fixture: fixture{running: true}, enter: "vm pause VM", shown: "paused",
-		refuses: needOff + " migration storage-move attach checkpoint replication failover", waits: "backup",
+		refuses: needOff + " migration quick-migration storage-move attach checkpoint replication failover", waits: "backup",
 	},
 	"saved": {
 		fixture: fixture{running: true}, enter: "vm save VM", shown: "saved",
