@@ -14,6 +14,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
+	"quorate/internal/catalog"
 )
 
 func init() { commands = append(commands, func(a *app) maker { return nounBackup{a} }) }
@@ -167,12 +168,18 @@ func (c *cmdBackupRun) run(ctx context.Context, cl *client.Client, args []string
 
 func jobEnded(j *apipb.BackupJobInfo) bool { return j.State != "waiting" && j.State != "running" }
 
+// isHeldUp reports whether a job that waits has another reason than its place in the queue.
+func isHeldUp(j *apipb.BackupJobInfo) bool {
+	return j.Reason != "" && j.CodedReason.GetCode() != catalog.WaitingForTurn.Code
+}
+
 // follow shows the progress of the jobs and returns them once all have finished.
 func (c *cmdBackupRun) follow(
 	ctx context.Context, cl *client.Client, open []*apipb.BackupJobInfo,
 ) (ended []*apipb.BackupJobInfo, err error) {
 	line := c.app.live(c.app.out)
 	defer line.clear()
+	told := map[uint64]string{} // the last reason that was printed, by job
 	for {
 		ask := &apipb.BackupJobsRequest{}
 		var texts []string
@@ -186,8 +193,12 @@ func (c *cmdBackupRun) follow(
 				continue
 			}
 			ask.Ids = append(ask.Ids, j.Id)
-			if j.State == "running" || len(open) == 1 {
+			if j.State == "running" {
 				texts = append(texts, j.Machine+" "+jobState(j))
+			} else if isHeldUp(j) && told[j.Id] != j.Reason && !c.app.asJSON() {
+				told[j.Id] = j.Reason
+				line.clear()
+				c.app.printf("The backup of %s is waiting: %s.\n", clean(j.Machine), clean(j.Reason))
 			}
 		}
 		if len(ask.Ids) == 0 {
