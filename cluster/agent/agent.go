@@ -41,6 +41,7 @@ import (
 	"quorate/internal/message"
 	"quorate/internal/qmp"
 	migrator "quorate/migration/agent"
+	"quorate/resources/media"
 	"quorate/resources/vm"
 )
 
@@ -125,6 +126,8 @@ type Agent struct {
 	Checkpoints *checkpoint.Worker
 	// Claims tracks the claims held by request handlers on this node.
 	Claims claim.Holder
+	// Uploads removes the abandoned uploads.
+	Uploads media.Sweeper
 	// Roles runs the resource groups.
 	Roles *roles
 	// starting tracks the VMs and resources that are being started.

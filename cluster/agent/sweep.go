@@ -31,7 +31,7 @@ func (a *Agent) sweepIncomplete(volume string, last *volumeSweep) {
 	last.at = now
 	if now.Sub(last.uploads) >= uploadSweepInterval {
 		last.uploads = now
-		a.recordResult("to remove abandoned uploads from "+volume, a.MediaOn(volume).Clean())
+		a.recordResult("to remove abandoned uploads from "+volume, a.Uploads.Clean(a.MediaOn(volume).Store, now))
 	}
 	if info, err := os.Stat(root); err == nil && (last.remains || !info.ModTime().Equal(last.modified)) {
 		last.modified = info.ModTime()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -79,7 +80,7 @@ func (m *Member) prepareUpload(start *apipb.MediumStart) (agent.MediaPlace, erro
 
 // Clean removes the remains of uploads that a crash interrupted.
 func (m *Member) Clean(p agent.MediaPlace) {
-	m.ReportJob("removing unfinished uploads from "+p.Folder, "", p.Clean())
+	m.ReportJob("removing unfinished uploads from "+p.Folder, "", m.Uploads.Clean(p.Store, time.Now()))
 }
 
 // Replaceable refuses to replace an image that a VM uses.

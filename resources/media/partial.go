@@ -339,17 +339,24 @@ func removePartial(dir *os.File, id string) error {
 }
 
 // removeIfAbandoned removes the upload to which a file belongs if none of its files has changed for keepPartial.
-func removeIfAbandoned(dir *os.File, name string) error {
+func removeIfAbandoned(dir *os.File, name string, idle idleTime) error {
 	id := strings.TrimSuffix(strings.TrimPrefix(name, partialPrefix), recordSuffix)
 	if !isID(id) {
 		return nil
 	}
+	abandoned := true
 	for _, file := range []string{partialPrefix + id, partialPrefix + id + recordSuffix} {
 		var st unix.Stat_t
-		err := unix.Fstatat(int(dir.Fd()), file, &st, unix.AT_SYMLINK_NOFOLLOW)
-		if !errors.Is(err, unix.ENOENT) && (err != nil || time.Since(time.Unix(st.Mtim.Unix())) < keepPartial) {
+		switch err := unix.Fstatat(int(dir.Fd()), file, &st, unix.AT_SYMLINK_NOFOLLOW); {
+		case errors.Is(err, unix.ENOENT):
+		case err != nil:
 			return err
+		case idle(file, time.Unix(st.Mtim.Unix())) < keepPartial:
+			abandoned = false
 		}
+	}
+	if !abandoned {
+		return nil
 	}
 	f, err := lockPartial(dir, id, 0)
 	if errors.Is(err, ErrConflict) { // it is being resumed

@@ -177,9 +177,15 @@ func lock(f *os.File) error {
 	return nil
 }
 
-// Clean removes uploads that were interrupted by a crash, and resumable uploads that were abandoned. Uploads in progress are
-// locked.
+// Clean is like Sweeper.Clean, but believes the dates of the files.
+//
+// Deprecated: use a Sweeper, which no wrong clock misleads.
 func (s Store) Clean() error {
+	return s.clean(func(_ string, modified time.Time) time.Duration { return time.Since(modified) })
+}
+
+// clean leaves the uploads in progress, which are locked.
+func (s Store) clean(idle idleTime) error {
 	dir, err := s.open()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -191,7 +197,7 @@ func (s Store) Clean() error {
 	errs := []error{err}
 	for _, name := range names {
 		if strings.HasPrefix(name, partialPrefix) {
-			errs = append(errs, removeIfAbandoned(dir, name))
+			errs = append(errs, removeIfAbandoned(dir, name, idle))
 		}
 		if !strings.HasPrefix(name, unfinished) {
 			continue
