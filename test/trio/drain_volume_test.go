@@ -220,6 +220,58 @@ func TestDrainIsCancelledAndRunAgain(t *testing.T) {
 	b.wantSecondDisk(Volume, "db", "New")
 }
 
+func TestDrainIsRunAgainAfterItsNodeHasLostPower(t *testing.T) {
+	t.Parallel()
+	for name, create := range map[string]func(drainBench){
+		"image": func(b drainBench) { b.createOn("db", Volume, b.writeImage("Old", "setup.iso", "iso."), "New") },
+		"disk":  func(b drainBench) { b.createOn("db", Volume, "", "Old") },
+		"trash": func(b drainBench) {
+			b.createOn("db", Volume, "", "Old")
+			mustCall(b.t, b.Nodes[0], &apipb.VmDeleteRequest{Name: "db"})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newDrainBench(t)
+			create(b)
+			n, isOff := b.Nodes[0], false
+			_, err := b.drain(&apipb.CsvDrainRequest{Volume: "Old", To: "New", Bandwidth: 4096}, func(u *apipb.VolumeDrainUpdate) {
+				if u.Copied > 0 && !isOff {
+					isOff = true
+					n.PowerOff()
+				}
+			})
+			if err == nil || !isOff {
+				t.Fatalf("the drain ended with %v, want it interrupted", err)
+			}
+			n.Start()
+			b.Until("the next drain succeeds", func() bool {
+				stream, err := n.Root().Removals.CsvDrain(t.Context(), connect.NewRequest(&apipb.CsvDrainRequest{Volume: "Old", To: "New"}))
+				if err != nil {
+					return false
+				}
+				defer stream.Close()
+				for stream.Receive() {
+					t.Log(stream.Msg())
+				}
+				return stream.Err() == nil
+			})
+			mustCall(t, n, &apipb.CsvRemoveRequest{Volume: "Old"})
+			b.must(nil, os.RemoveAll(filepath.Join(b.dir, "Old")))
+			if name == "trash" {
+				mustCall(t, n, &apipb.TrashRestoreRequest{Entry: "db"})
+			}
+			b.wantSecondDisk(Volume, "db", "New")
+			if name == "image" {
+				iso := b.settings(Volume, "db").ISO
+				if data, err := os.ReadFile(iso); strings.Count(string(data), "iso.") != 1<<18 {
+					t.Errorf("the image %s has %d bytes (%v), want all of it", iso, len(data), err)
+				}
+			}
+		})
+	}
+}
+
 func TestDrainChecksTheSpaceFirst(t *testing.T) {
 	t.Parallel()
 	b := drainBench{newBackupBench(t), t}
