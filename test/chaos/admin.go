@@ -45,7 +45,7 @@ type admin struct {
 func (a *admin) work(until time.Time) {
 	for time.Now().Before(until) && a.ctx.Err() == nil {
 		time.Sleep(a.duration(0, 200*time.Millisecond))
-		a.node = pick(a.random, a.rig.Lab.Nodes())
+		a.node = pick(a.random, a.rig.Members())
 		if a.vms = nil; !a.query(&a.vms, "vm", "list") || len(a.vms) == 0 {
 			time.Sleep(time.Second)
 		} else if a.leads {

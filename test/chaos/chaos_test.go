@@ -46,6 +46,7 @@ func TestChaos(t *testing.T) {
 		o.total, o.round = time.Duration(*minutes*float64(time.Minute)), 40*time.Second
 		o.nodes = 3
 		o.admins = 4
+		o.standby = *bin == "" // the first release has no replicas
 		o.faults = strings.Split(*faultNames, ",")
 		o.teamTime = 25 * time.Second
 	}

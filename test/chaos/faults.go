@@ -79,7 +79,7 @@ func (r *run) injectFaults(ctx context.Context, random *rand.Rand, until time.Ti
 			return
 		}
 		time.Sleep(pause)
-		f, node := pick(random, r.faults), pick(random, r.rig.Lab.Nodes())
+		f, node := pick(random, r.faults), pick(random, r.rig.Members())
 		r.history.begin(&command{text: f.name, vm: allVMs, effects: []effect{{"owner", anyValue}}})
 		r.count("fault "+f.name, 0)
 		r.logf("fault on %s: %s", node, f.name)

@@ -26,6 +26,9 @@ type history struct {
 	commands []*command        // of this round
 	captures map[string]moment // by VM and checkpoint, or VM and restore point
 	serial   int
+	// standby is the node of the second site, and copies are the reports of its guests. They fork the disks, so they are kept apart.
+	standby string
+	copies  []rig.Report
 }
 
 // nextNumber returns a number for a name that was never used.
@@ -49,7 +52,11 @@ func (h *history) nowLocked() instant {
 	for _, out := range outputs {
 		for _, r := range out.Reports {
 			fmt.Fprintf(h.guestLog, "%v %s %s %c %v after %v\n", h.last, out.VM, out.Node, r.Kind, r.Record, r.Parent)
-			h.disks.addSighting(vmID(out.VM), sighting{r, h.last, out.Node})
+			if out.Node == h.standby {
+				h.copies = append(h.copies, r)
+			} else {
+				h.disks.addSighting(vmID(out.VM), sighting{r, h.last, out.Node})
+			}
 		}
 	}
 	h.last++

@@ -132,3 +132,27 @@ func TestJudgeFindsPlantedDiskFaults(t *testing.T) {
 		}
 	}
 }
+
+func TestJudgeFindsAReplicaThatIsStaleOrDamaged(t *testing.T) {
+	record := func(n uint32) rig.Record { return rig.Record{Number: n} }
+	report := func(kind rig.Kind, n uint32) rig.Report {
+		return rig.Report{Kind: kind, Record: record(n), Parent: record(n - 1)}
+	}
+	for name, c := range map[string]struct {
+		copies []rig.Report
+		isGood bool
+	}{
+		"recent":         {[]rig.Report{report(rig.Booted, 7), report(rig.Written, 8)}, true},
+		"stale":          {[]rig.Report{report(rig.Booted, 2), report(rig.Written, 3)}, false},
+		"does not write": {[]rig.Report{report(rig.Booted, 7)}, false},
+		"damaged":        {[]rig.Report{report(rig.Booted, 7), report(rig.Written, 8), report(rig.Corrupt, 8)}, false},
+	} {
+		h := &history{disks: newDisks(), copies: c.copies}
+		for n := range uint32(9) {
+			h.disks.addSighting("m1", sighting{Report: report(rig.Written, n+1), at: instant(n + 1)})
+		}
+		if err := h.judgeCopy(moment{vm: "m1", begin: 5, end: 9}); (err == nil) != c.isGood {
+			t.Errorf("%s: judgeCopy = %v, want an error: %v", name, err, !c.isGood)
+		}
+	}
+}

@@ -116,7 +116,7 @@ func (a *admin) discardState() {
 }
 
 func (a *admin) otherNode() string {
-	return pick(a.random, slices.DeleteFunc(a.rig.Lab.Nodes(), func(node string) bool { return node == a.vm.Owner }))
+	return pick(a.random, slices.DeleteFunc(a.rig.Members(), func(node string) bool { return node == a.vm.Owner }))
 }
 
 func (a *admin) liveMigrate() {
@@ -408,7 +408,7 @@ func (a *admin) emptyTrash() {
 }
 
 func (a *admin) moveVolume() {
-	a.issue(&command{}, "csv", "move", a.vm.Volume, "--to", pick(a.random, a.rig.Lab.Nodes()))
+	a.issue(&command{}, "csv", "move", a.vm.Volume, "--to", pick(a.random, a.rig.Members()))
 }
 
 func (a *admin) drain() {

@@ -25,6 +25,8 @@ type options struct {
 	// teamTime is the time for which the teams work after each round.
 	teamTime      time.Duration
 	nodes, admins int
+	// standby adds a second site.
+	standby bool
 	// bin is the directory of the programs; if it is empty, they are built.
 	bin string
 	// faults are the names of the faults to inject, or "all".
@@ -46,6 +48,7 @@ type run struct {
 	has        map[string]bool // by an operation's needs
 	faults     []fault         // each operation appears as often as its weight
 	logsRead   map[string]int  // by the path of a daemon's log: the bytes that were checked
+	replicated string          // the VM that has a replica in this round, or empty
 
 	mu         sync.Mutex
 	commandLog io.Writer
@@ -76,12 +79,13 @@ func play(ctx context.Context, o options) (_ []violation, err error) {
 		return nil, err
 	}
 	defer guestLog.Close()
-	if r.rig, err = rig.Up(ctx, rig.Options{Bin: o.bin, Nodes: o.nodes}); err != nil {
+	if r.rig, err = rig.Up(ctx, rig.Options{Bin: o.bin, Nodes: o.nodes, Standby: o.standby}); err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.saveLogs(context.WithoutCancel(ctx)), r.rig.Down()) }()
 	r.commandLog = commandLog
 	r.history = &history{consoles: r.rig.Consoles(), guestLog: guestLog, disks: newDisks(), captures: map[string]moment{}}
+	r.history.standby = r.rig.Standby
 	defer r.followGuests()()
 	r.history.created(imageVM)
 	r.chooseOperations(ctx)
@@ -155,7 +159,10 @@ func (r *run) playRound(ctx context.Context, round uint64) {
 	r.logf("round %d", round)
 	var before, after map[string]facts
 	if !r.check(ctx, "preparation-fails", func(ctx context.Context) (err error) {
-		if err = r.prepare(ctx); err == nil {
+		if err = r.prepare(ctx); err == nil && round%2 == 0 { // a replicated VM refuses many operations
+			err = r.replicate(ctx)
+		}
+		if err == nil {
 			before, err = r.readFacts(ctx)
 		}
 		return err
@@ -182,6 +189,7 @@ func (r *run) playRound(ctx context.Context, round uint64) {
 	r.check(ctx, "cannot-be-deleted", func(ctx context.Context) error { return r.deleteVMs(ctx, forked) })
 	r.check(ctx, "does-not-run", r.startAll)
 	r.check(ctx, "verdict-untrue", func(ctx context.Context) error { return r.tryVerdict(ctx, random(r.admins+1)) })
+	r.check(ctx, "replication-stays", r.endReplication)
 	r.report(r.history.judgeDisks(forked))
 	soon := func(check func(context.Context) error) func(context.Context) error {
 		return func(ctx context.Context) error {

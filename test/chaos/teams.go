@@ -126,7 +126,7 @@ func (a *actor) ctl(args ...string) rig.Result {
 		a.commands.RLock()
 		defer a.commands.RUnlock()
 	}
-	return a.rig.Exec(a.ctx, pick(a.random, a.rig.Lab.Nodes()), slices.Concat(argv, args, []string{"--timeout", commandTimeout})...)
+	return a.rig.Exec(a.ctx, pick(a.random, a.rig.Members()), slices.Concat(argv, args, []string{"--timeout", commandTimeout})...)
 }
 
 // issue runs a command, and records it under the name of its operation.

@@ -15,8 +15,8 @@ import (
 // verdictLimit is how long a round waits for a healthy verdict. It covers one interval of the nodes' checks of their VMs.
 const verdictLimit = 15 * time.Second
 
-// tryVerdict holds the cluster to its word. If its verdict is healthy, each VM survives a power cut of a node, and a VM's latest restore
-// point can be restored. The summary counts the rounds with another verdict under the status 1.
+// tryVerdict holds the cluster to its word. If its verdict is healthy, each VM survives a power cut of a node, a VM's latest restore
+// point can be restored, and a replica starts at its site. The summary counts the rounds with another verdict under the status 1.
 func (r *run) tryVerdict(ctx context.Context, random *rand.Rand) error {
 	if len(r.faults) == 0 || !strings.Contains(r.rig.Ctl(ctx, "s1", "health", "show", "--help").Stdout, "clusterctl health show") {
 		return nil
@@ -31,7 +31,7 @@ func (r *run) tryVerdict(ctx context.Context, random *rand.Rand) error {
 	if err != nil || len(vms) == 0 {
 		return err
 	}
-	return errors.Join(r.restoreLatest(ctx, random), r.surviveLoss(ctx, pick(random, vms).Owner, vms))
+	return errors.Join(r.startReplica(ctx), r.restoreLatest(ctx, random), r.surviveLoss(ctx, pick(random, vms).Owner, vms))
 }
 
 func (r *run) isHealthy(ctx context.Context) error {
@@ -74,7 +74,7 @@ func (r *run) surviveLoss(ctx context.Context, node string, vms []vmInfo) error 
 	if err != nil {
 		return err
 	}
-	others := slices.DeleteFunc(slices.Clone(r.rig.Lab.Nodes()), func(name string) bool { return name == node })
+	others := slices.DeleteFunc(r.rig.Members(), func(name string) bool { return name == node })
 	err = rig.Eventually(ctx, settleLimit, func() error {
 		var now []vmInfo
 		if err := r.rig.Query(ctx, others[0], &now, "vm", "list"); err != nil {

@@ -15,7 +15,6 @@ import (
 	"quorate/internal/testkit/skip"
 	"quorate/internal/testkit/wait"
 	"quorate/test/chaos/rig"
-	"quorate/test/lab"
 	"quorate/test/lab/box"
 )
 
@@ -65,11 +64,11 @@ func runOnLab(m *testing.M) (status int, err error) {
 	if err := os.Mkdir(holds, 0o755); err != nil {
 		return 0, err
 	}
-	if cluster1, err = rig.Up(ctx, rig.Options{Bin: bin, Nodes: 3, Spare: 1, Ballast: 1 << 20}); err != nil {
+	if cluster1, err = rig.Up(ctx, rig.Options{Bin: bin, Standby: true, Ballast: 1 << 20}); err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, cluster1.Down()) }()
-	if err := addPeer(ctx); err != nil {
+	if err := cluster1.Ctl(ctx, "s1", "backup", "target", "set", rig.Target, "--at-once", "16").Err(); err != nil {
 		return 0, err
 	}
 	guests.consoles, guests.byVM = cluster1.Consoles(), map[string][]rig.Report{}
@@ -79,31 +78,6 @@ func runOnLab(m *testing.M) (status int, err error) {
 		}
 	}()
 	return m.Run(), nil
-}
-
-// addPeer makes a cluster of the spare node, with a volume on the LUN that is left, and makes the two clusters peers.
-func addPeer(ctx context.Context) error {
-	for _, args := range [][]string{
-		{"create", "--name", "far", "--node", peerNode, "--quorum", "node-majority", "--portal", lab.Portal},
-		{"cluster", "set", "--sensitivity", "wan"},
-		{"csv", "enable"},
-	} {
-		if err := cluster1.Ctl(ctx, peerNode, args...).Err(); err != nil {
-			return err
-		}
-	}
-	// One of the two small LUNs is the witness of the first cluster.
-	err := cluster1.Ctl(ctx, peerNode, "csv", "add", "Cluster Disk 3", "--name", "Replicas").Err()
-	if err != nil {
-		err = cluster1.Ctl(ctx, peerNode, "csv", "add", "Cluster Disk 1", "--name", "Replicas").Err()
-	}
-	res := cluster1.Ctl(ctx, peerNode, "replica", "peer", "enroll")
-	if err := errors.Join(err, res.Err()); err != nil {
-		return err
-	}
-	return errors.Join(
-		cluster1.Ctl(ctx, "s1", "replica", "peer", "add", strings.TrimSpace(res.Stdout), "--volume", rig.Volume1).Err(),
-		cluster1.Ctl(ctx, "s1", "backup", "target", "set", rig.Target, "--at-once", "16").Err())
 }
 
 // reports collects what each guest has printed on its console.

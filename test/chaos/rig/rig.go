@@ -16,6 +16,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +34,9 @@ const (
 	Target  = "backup"
 )
 
+// StandbySite is the name of the cluster that gets the replicas.
+const StandbySite = "far"
+
 const (
 	// commandLimit is the time after which a command is killed.
 	commandLimit = 3 * time.Minute
@@ -45,8 +49,8 @@ type Options struct {
 	Bin string
 	// Nodes is the number of nodes; the default is 2.
 	Nodes int
-	// Spare is the number of nodes, counted from the last, that do not join the cluster.
-	Spare int
+	// Standby adds a node, which is a cluster by itself and a peer for replicas.
+	Standby bool
 	// Ballast is the data on a guest's disk besides its records, in bytes; the default is 4 MiB.
 	Ballast int64
 }
@@ -58,6 +62,13 @@ type Rig struct {
 	Dir string
 	// Image is the guest's disk, and TargetDir the directory of the backup target.
 	Image, TargetDir string
+	// Standby is the only node of the cluster StandbySite, or empty.
+	Standby string
+}
+
+// Members returns the nodes of the first cluster.
+func (r *Rig) Members() []string {
+	return slices.DeleteFunc(r.Lab.Nodes(), func(node string) bool { return node == r.Standby })
 }
 
 // Up starts a lab and creates the cluster, without VMs.
@@ -67,8 +78,16 @@ func Up(ctx context.Context, o Options) (*Rig, error) {
 		return nil, err
 	}
 	r := &Rig{Dir: dir, Image: filepath.Join(dir, "guest.raw"), TargetDir: filepath.Join(dir, Target)}
+	o.Nodes = cmp.Or(o.Nodes, 2)
+	if o.Standby {
+		o.Nodes++
+		r.Standby = fmt.Sprint("s", o.Nodes)
+	}
 	if err = r.raiseLab(ctx, o); err == nil {
-		err = r.createCluster(ctx, o.Spare)
+		err = r.createCluster(ctx)
+	}
+	if err == nil && o.Standby {
+		err = r.createStandby(ctx)
 	}
 	if err != nil {
 		return nil, errors.Join(err, r.Down())
@@ -97,10 +116,10 @@ func (r *Rig) raiseLab(ctx context.Context, o Options) (err error) {
 	return err
 }
 
-func (r *Rig) createCluster(ctx context.Context, spare int) error {
+func (r *Rig) createCluster(ctx context.Context) error {
 	create := []string{"create", "--name", "rig", "--portal", lab.Portal}
-	for i, node := range r.Lab.Nodes() {
-		if i < len(r.Lab.Nodes())-spare {
+	for _, node := range r.Lab.Nodes() {
+		if node != r.Standby {
 			create = append(create, "--node", node)
 		}
 		if err := Eventually(ctx, time.Minute, func() error { return r.Ctl(ctx, node, "node", "show").Err() }); err != nil {
@@ -120,6 +139,29 @@ func (r *Rig) createCluster(ctx context.Context, spare int) error {
 		}
 	}
 	return nil
+}
+
+// createStandby makes the second cluster, with a volume on the LUN that is left, and makes the two clusters peers.
+func (r *Rig) createStandby(ctx context.Context) error {
+	for _, args := range [][]string{
+		{"create", "--name", StandbySite, "--node", r.Standby, "--quorum", "node-majority", "--portal", lab.Portal},
+		{"cluster", "set", "--sensitivity", "wan"},
+		{"csv", "enable"},
+	} {
+		if err := r.Ctl(ctx, r.Standby, args...).Err(); err != nil {
+			return err
+		}
+	}
+	// One of the two small LUNs may be the witness of the first cluster.
+	err := r.Ctl(ctx, r.Standby, "csv", "add", "Cluster Disk 3", "--name", "Replicas").Err()
+	if err != nil {
+		err = r.Ctl(ctx, r.Standby, "csv", "add", "Cluster Disk 1", "--name", "Replicas").Err()
+	}
+	res := r.Ctl(ctx, r.Standby, "replica", "peer", "enroll")
+	if err := errors.Join(err, res.Err()); err != nil {
+		return err
+	}
+	return r.Ctl(ctx, "s1", "replica", "peer", "add", strings.TrimSpace(res.Stdout), "--volume", Volume1).Err()
 }
 
 // Down takes the lab down and removes Dir.
