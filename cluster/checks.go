@@ -20,6 +20,8 @@ func (d *Database) applyChecks(c *pb.Command) *pb.Result {
 		return d.checksReport(c, k.ChecksReport)
 	case *pb.Command_ChecksAge:
 		return d.checksAge(k.ChecksAge)
+	case *pb.Command_ProblemsAnnounce:
+		return d.problemsAnnounce(c, k.ProblemsAnnounce)
 	case *pb.Command_ReplicaChecks:
 		return d.replicaChecks(k.ReplicaChecks)
 	}
@@ -112,4 +114,26 @@ func notableOffset(offsetMS int64) int64 {
 		return 0
 	}
 	return time.UnixMilli(offsetMS).Round(time.Minute).UnixMilli()
+}
+
+// problemsAnnounce makes one event for each change, also if two leaders report it. A problem that has spread or shrunk has a new ID
+// and the same code, and has not ended.
+func (d *Database) problemsAnnounce(c *pb.Command, k *pb.ProblemsAnnounce) *pb.Result {
+	if d.s.AnnouncedProblems == nil {
+		d.s.AnnouncedProblems = map[string]string{}
+	}
+	for _, p := range k.Found {
+		if _, announced := d.s.AnnouncedProblems[p.Id]; !announced {
+			d.s.AnnouncedProblems[p.Id] = p.CodedText.GetCode()
+			d.event(c, d.s.Cluster.Name, catalog.ProblemFound.With(p.CodedText.Text(p.Text), p.Id, p.CodedText.GetCode()))
+		}
+	}
+	for _, id := range k.Ended {
+		code, announced := d.s.AnnouncedProblems[id]
+		delete(d.s.AnnouncedProblems, id)
+		if announced && !slices.Contains(slices.Collect(maps.Values(d.s.AnnouncedProblems)), code) {
+			d.event(c, d.s.Cluster.Name, catalog.ProblemEnded.With(id, code))
+		}
+	}
+	return ok()
 }

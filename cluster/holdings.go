@@ -227,7 +227,7 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return nil, false
 	case *pb.Command_GroupTags, *pb.Command_GroupGuest, *pb.Command_BackupChecked, *pb.Command_BackupReport:
 		return nil, false
-	case *pb.Command_ChecksReport, *pb.Command_ChecksAge, *pb.Command_ReplicaChecks, *pb.Command_Acknowledge:
+	case *pb.Command_ChecksReport, *pb.Command_ChecksAge, *pb.Command_ReplicaChecks, *pb.Command_Acknowledge, *pb.Command_ProblemsAnnounce:
 		return nil, false
 	case *pb.Command_SiteAlive, *pb.Command_ReplicaDue, *pb.Command_ReplicaLate, *pb.Command_ReplicaReceive:
 		return nil, false

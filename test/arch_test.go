@@ -182,7 +182,7 @@ var layers = []string{
 	"cluster/listen", "cluster/internal/record",
 	"cluster/internal/claim", "cluster/internal/relay", "cluster/backupjob", "cluster/checkpoint", "cluster/internal/fill",
 	"cluster/agent", "cluster/answer",
-	"cluster/internal/tagview",
+	"cluster/internal/tagview", "cluster/internal/announce",
 	"cluster/notifier", "cluster/member", "cluster/internal/signin", "cluster/internal/quota",
 	"cluster/internal/provisioner", "cluster/internal/vmimport", "cluster/internal/relocate", "cluster/internal/checker",
 	"cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys",

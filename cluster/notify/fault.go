@@ -30,6 +30,7 @@ const (
 	ofUpdate     = "update"
 	ofDrain      = "drain"
 	ofVM         = "vm"
+	ofProblem    = "problem"
 )
 
 // The stages of a fault. A target hears of an incident again if it reaches a higher one.
@@ -64,6 +65,7 @@ var faultKinds = map[string]faultKind{
 	ofSystemDisk: {lasts: func(s *pb.State, name string) bool { return nodeNamed(s, name).GetDiskFault() != "" }},
 	ofFiles:      {lasts: func(s *pb.State, name string) bool { return len(s.Groups[name].GetLostFiles()) > 0 }},
 	ofUpdate:     {lasts: updateIsStopped},
+	ofProblem:    {lasts: problemLasts},
 	ofDrain:      {lasts: drainWaits, grace: 5 * time.Minute},
 	ofVM: {lasts: func(s *pb.State, name string) bool {
 		return isAwaited(s, s.Groups[name]) || isUnhealthy(s.Groups[name])
@@ -110,6 +112,8 @@ func faultOf(s *pb.State, e *pb.Event) *pb.IncidentFault {
 		return fault(ofSystemDisk, e.Subject, degraded)
 	case "machine-files-lost":
 		return fault(ofFiles, e.Subject, broken)
+	case "problem-found":
+		return fault(ofProblem, valueOf(e, "code"), degraded)
 	case "update-stopped":
 		return fault(ofUpdate, "", degraded)
 	case "node-drain-waits":
@@ -174,6 +178,10 @@ func isUp(n *pb.Node) bool { return n.GetState() == pb.NodeState_NODE_STATE_UP }
 
 func anyOf[K comparable, V any](all map[K]V, is func(V) bool) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(all)), is)
+}
+
+func problemLasts(s *pb.State, code string) bool {
+	return anyOf(s.AnnouncedProblems, func(announced string) bool { return announced == code })
 }
 
 func nodeIsFaulty(s *pb.State, name string) bool {

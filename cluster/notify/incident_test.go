@@ -292,6 +292,20 @@ func TestDrainIsReportedOnlyIfItIsStuck(t *testing.T) {
 	x.want("warning: the drain of s2 is waiting", "resolved")
 }
 
+func TestProblemOfTheChecksIsOneIncident(t *testing.T) {
+	x := newSite(t)
+	code := catalog.TimeSourceLost.Code
+	for id, node := range map[string]string{"1111": "s1", "2222": "s2"} {
+		x.s.AnnouncedProblems = map[string]string{id: code}
+		x.event(cluster.Warning, "c", catalog.ProblemFound.With(catalog.TimeSourceLost.With(node, message.Text{}), id, code))
+		x.pass(time.Hour)
+	}
+	x.want("has lost its time source")
+	x.s.AnnouncedProblems = nil
+	x.pass(time.Hour)
+	x.want("resolved")
+}
+
 func TestFeedAndOlderFormatGetEachEvent(t *testing.T) {
 	for name, change := range map[string]func(*site){
 		"feed": func(x *site) {

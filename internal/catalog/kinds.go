@@ -58,7 +58,7 @@ var kinds = map[Scope][]string{
 		"job-failed", "migration-set", "network-found", "network-removed", "network-set", "note", "notify-added", "notify-failed",
 		"notify-removed", "notify-restored", "notify-set",
 		"peer-added", "peer-confirmed", "peer-lost", "peer-removed", "peer-restored", "peer-set",
-		"placement-set", "portal-removed", "problem-acknowledged",
+		"placement-set", "portal-removed", "problem-acknowledged", "problem-ended", "problem-found",
 		"quorum-set", "quota-removed", "quota-set", "room-kept", "room-short", "rule-removed", "rule-set",
 		"sensitivity-set", "sensitivity-settled", "sign-in-policy-set", "trash-set", "update-cancelled", "update-done", "update-resumed",
 		"update-started", "virtual-network-added", "virtual-network-removed", "virtual-network-set", "witness-dropped", "witness-lost",

@@ -193,6 +193,12 @@ var (
 	ReplicaWithoutPoints = phrase("replica-without-points", "its restore points are missing")
 )
 
+// The events of problems that only the checks find.
+var (
+	ProblemFound = event("problem-found", warning, "{reason} (problem {problem}, {code})")
+	ProblemEnded = event("problem-ended", info, "the problem {problem} ({code}) has ended")
+)
+
 // Acknowledgements of problems.
 var (
 	ProblemAcknowledged = event("problem-acknowledged", info, "the problem {problem} ({code}) is acknowledged for {time}: {why}")

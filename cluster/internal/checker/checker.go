@@ -7,6 +7,7 @@ package checker
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -14,6 +15,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/announce"
 	"quorate/cluster/internal/evidence"
 	"quorate/cluster/internal/record"
 	"quorate/cluster/member"
@@ -46,6 +48,9 @@ type checker struct {
 	probes *probes
 	// reported is when this process last committed a report.
 	reported time.Time
+	// announcer is stepped only on the leader. stepped is when that last happened.
+	announcer announce.Announcer
+	stepped   time.Time
 }
 
 // Run checks and reports until the member stops.
@@ -83,7 +88,9 @@ func (c *checker) pass() {
 			commands = append(commands, &pb.Command{Kind: &pb.Command_ChecksReport{ChecksReport: report}})
 		}
 		if leads {
-			commands = append(commands, c.replicaReports(s)...)
+			commands = slices.Concat(commands, c.replicaReports(s), c.announcements(s))
+		} else {
+			c.announcer = announce.Announcer{}
 		}
 	})
 	c.probes.forgetUnused()
@@ -94,6 +101,18 @@ func (c *checker) pass() {
 			c.reported = time.Now()
 		}
 	}
+}
+
+func (c *checker) announcements(s *pb.State) []*pb.Command {
+	now := time.Now()
+	if now.Sub(c.stepped) < announce.Every {
+		return nil
+	}
+	c.stepped = now
+	if command := c.announcer.Step(s, now, now); command != nil {
+		return []*pb.Command{command}
+	}
+	return nil
 }
 
 // propose gives the database its own copy, since the results stay in use.
