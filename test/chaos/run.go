@@ -159,7 +159,7 @@ func (r *run) playRound(ctx context.Context, round uint64) {
 	r.logf("round %d", round)
 	var before, after map[string]facts
 	if !r.check(ctx, "preparation-fails", func(ctx context.Context) (err error) {
-		if err = r.prepare(ctx); err == nil && round%2 == 0 { // a replicated VM refuses many operations
+		if err = r.prepare(ctx); err == nil && round%2 == 1 { // a replicated VM refuses many operations
 			err = r.replicate(ctx)
 		}
 		if err == nil {

@@ -12,8 +12,11 @@ import (
 	"quorate/test/chaos/rig"
 )
 
-// verdictLimit is how long a round waits for a healthy verdict. It covers one interval of the nodes' checks of their VMs.
-const verdictLimit = 15 * time.Second
+// How long a round waits for a healthy verdict. Each covers one interval of the nodes' checks: of their VMs, and of the backup target.
+const (
+	verdictLimit       = 15 * time.Second
+	mendedVerdictLimit = 70 * time.Second
+)
 
 // tryVerdict holds the cluster to its word. If its verdict is healthy, each VM survives a power cut of a node, a VM's latest restore
 // point can be restored, and a replica starts at its site. The summary counts the rounds with another verdict under the status 1.
@@ -21,7 +24,7 @@ func (r *run) tryVerdict(ctx context.Context, random *rand.Rand) error {
 	if len(r.faults) == 0 || !strings.Contains(r.rig.Ctl(ctx, "s1", "health", "show", "--help").Stdout, "clusterctl health show") {
 		return nil
 	}
-	if err := rig.Eventually(ctx, verdictLimit, func() error { return r.isHealthy(ctx) }); err != nil {
+	if err := r.awaitHealthy(ctx); err != nil {
 		r.progress("the verdict is not tried: %v", err)
 		r.count("healthy verdict", 1)
 		return nil
@@ -32,6 +35,19 @@ func (r *run) tryVerdict(ctx context.Context, random *rand.Rand) error {
 		return err
 	}
 	return errors.Join(r.startReplica(ctx), r.restoreLatest(ctx, random), r.surviveLoss(ctx, pick(random, vms).Owner, vms))
+}
+
+// awaitHealthy repeats the backups if the verdict does not become healthy by itself, since a fault may have failed them.
+func (r *run) awaitHealthy(ctx context.Context) error {
+	isHealthy := func() error { return r.isHealthy(ctx) }
+	if rig.Eventually(ctx, verdictLimit, isHealthy) == nil {
+		return nil
+	}
+	vms, err := r.listVMs(ctx)
+	if err := errors.Join(err, r.backUp(ctx, vms)); err != nil {
+		return err
+	}
+	return rig.Eventually(ctx, mendedVerdictLimit, isHealthy)
 }
 
 func (r *run) isHealthy(ctx context.Context) error {
