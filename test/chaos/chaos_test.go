@@ -3,7 +3,9 @@ package chaos
 import (
 	"flag"
 	"os"
+	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -27,6 +29,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// hasReplicas is false for the programs of the first release.
+func hasReplicas(bin string) bool {
+	help, _ := exec.Command(filepath.Join(bin, "clusterctl"), "replica", "test", "--help").Output()
+	return strings.Contains(string(help), "clusterctl replica test")
+}
+
 func TestChaos(t *testing.T) {
 	if err := lab.Missing(lab.Options{NoDaemons: true}); err != nil {
 		t.Skip("the lab cannot be raised here:", err)
@@ -46,7 +54,7 @@ func TestChaos(t *testing.T) {
 		o.total, o.round = time.Duration(*minutes*float64(time.Minute)), 40*time.Second
 		o.nodes = 3
 		o.admins = 4
-		o.standby = *bin == "" // the first release has no replicas
+		o.standby = *bin == "" || hasReplicas(*bin)
 		o.faults = strings.Split(*faultNames, ",")
 		o.teamTime = 25 * time.Second
 	}
