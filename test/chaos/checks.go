@@ -219,6 +219,9 @@ var crashRemains = regexp.MustCompile(`^[^/]+/(` + strings.Join([]string{
 	`\.[^/]+\.new-\d+(/\.making\d+)?`,                   // the directory of a new VM before it was locked
 }, "|") + `)$`)
 
+// emptyStores match the trash, and the directory for the second site's replicas, without content.
+var emptyStores = regexp.MustCompile(`^[^/]+/(\.trash|\.replicas(/` + rig.StandbySite + `(/quorate-backups\.json)?)?)$`)
+
 // checkFiles empties the trash, and requires that the volumes then have the files of the VMs and nothing else.
 // No VM is saved.
 func (r *run) checkFiles(ctx context.Context) error {
@@ -251,7 +254,7 @@ func (r *run) checkFiles(ctx context.Context) error {
 		}
 		files = slices.DeleteFunc(files, func(file string) bool { return file == dir+"/checkpoints" })
 	}
-	files = slices.DeleteFunc(files, func(file string) bool { return path.Base(file) == ".trash" })
+	files = slices.DeleteFunc(files, emptyStores.MatchString)
 	if len(r.faults) > 0 {
 		files = slices.DeleteFunc(files, crashRemains.MatchString)
 		// No step spans two volumes, so a crash may leave disks on another volume without their VM (docs/vm-disks.md).
