@@ -252,7 +252,10 @@ func (r *run) checkFiles(ctx context.Context) error {
 		if len(list.Checkpoints) > 0 {
 			allowed = append(allowed, dir+"/checkpoints/")
 		}
-		files = slices.DeleteFunc(files, func(file string) bool { return file == dir+"/checkpoints" })
+		files = slices.DeleteFunc(files, func(file string) bool {
+			_, wasKept := r.keptDisks.Load(vm.id() + "/" + path.Base(file))
+			return file == dir+"/checkpoints" || wasKept && path.Dir(file) == dir && !slices.Contains(required, file)
+		})
 	}
 	files = slices.DeleteFunc(files, emptyStores.MatchString)
 	if len(r.faults) > 0 {

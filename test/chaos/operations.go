@@ -338,8 +338,17 @@ func (a *admin) addDisk() {
 
 // removeDisk names a file, which may belong to another disk by the time of the removal.
 func (a *admin) removeDisk() {
-	if disks := a.hardware().Disks; len(disks) > 1 {
-		a.change("disk:*", anyValue, "vm", "disk", "remove", a.vm.Name, pick(a.random, disks[1:]).Disk, "--delete")
+	disks := a.hardware().Disks
+	if len(disks) < 2 {
+		return
+	}
+	file := pick(a.random, disks[1:]).Disk
+	res := a.issue(&command{effects: []effect{{"disk:*", anyValue}}}, "vm", "disk", "remove", a.vm.Name, file, "--delete", "-o", "json")
+	var change struct{ Waits []struct{} }
+	_ = json.Unmarshal([]byte(res.Stdout), &change) // there is no output after a failure
+	// The file stays if the guest has not released the disk, or if a crash came after the settings were written (docs/vm-disks.md).
+	if len(change.Waits) > 0 || outcomeOf(res.Status) == unknown {
+		a.keptDisks.Store(a.vm.id()+"/"+file, true)
 	}
 }
 

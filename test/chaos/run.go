@@ -48,6 +48,7 @@ type run struct {
 	has        map[string]bool // by an operation's needs
 	faults     []fault         // each operation appears as often as its weight
 	logsRead   map[string]int  // by the path of a daemon's log: the bytes that were checked
+	keptDisks  sync.Map        // the files of removed disks that may have stayed, as the VM's ID, a slash and the name
 	replicated string          // the VM that has a replica in this round, or empty
 
 	mu         sync.Mutex
