@@ -172,10 +172,12 @@ func (s *Stage) Answers(node string) {
 // dump logs the daemons' output, for debugging.
 func (s *Stage) dump() {
 	for _, n := range s.Lab.Nodes() {
-		var b bytes.Buffer
-		if s.Lab.Logs(n, &b) == nil {
-			lines := strings.Split(b.String(), "\n")
-			s.t.Logf("%s, the last lines:\n%s", n, strings.Join(lines[max(0, len(lines)-60):], "\n"))
+		for _, daemon := range []string{"noded", "clusterd", "init"} {
+			var b bytes.Buffer
+			if s.Lab.Logs(n, &b, daemon) == nil && b.Len() > 0 {
+				lines := strings.Split(b.String(), "\n")
+				s.t.Logf("%s on %s, the last lines:\n%s", daemon, n, strings.Join(lines[max(0, len(lines)-60):], "\n"))
+			}
 		}
 	}
 }
