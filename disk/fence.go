@@ -22,6 +22,8 @@ type FenceRequest struct {
 	Victim Key
 	// Type is the reservation type that the LUN has, or is given if it has no reservation.
 	Type Type
+	// VictimInitiator is the victim's iSCSI name, for a target that does not tell who has a key. It may be empty.
+	VictimInitiator string
 }
 
 // Proof certifies that a victim cannot write to a LUN, and that none of its commands is still in progress
@@ -173,6 +175,11 @@ func (f *fencer) preempt(ctx context.Context) (Reservations, error) {
 	return r, nil
 }
 
+// namedSessionEnder is a SessionEnder that can also end the sessions of an initiator by its name.
+type namedSessionEnder interface {
+	EndSessionsOf(ctx context.Context, initiator string) error
+}
+
 // endSessions keeps the target from waiting for an unresponsive victim. It runs before the PREEMPT, because only
 // registered initiators are known by name. The proof does not depend on it.
 //
@@ -190,6 +197,10 @@ func (f *fencer) endSessions(ctx context.Context) (mayStall bool) {
 		if err = e.EndSessions(ctx, f.req.Victim); !attentionOnSession(ctx, f.lun, err) {
 			break
 		}
+	}
+	// tgt has no READ FULL STATUS, and never acknowledges a reset that arrives while it cannot send the data of a victim's reads.
+	if named, can := f.lun.(namedSessionEnder); can && err != nil && !errors.Is(err, ErrPathLost) && f.req.VictimInitiator != "" {
+		_ = named.EndSessionsOf(ctx, f.req.VictimInitiator) // a session that stays stalls only the fence of a victim with large reads
 	}
 	left := errors.Is(err, ErrPathLost) || errors.Is(err, ErrUnsupported) && f.lun.Info().Vendor == vendorLIO
 	return left && f.req.Type != WriteExclusive

@@ -325,9 +325,9 @@ func (a *Agent) Lun(url string) *keeperpb.Lun {
 func (a *Agent) fence(ctx context.Context, act cluster.FenceDisk) error {
 	return a.callWithTimeout(ctx, fenceTimeout, func(ctx context.Context) error {
 		began := a.now()
-		res, err := a.Keeper.FenceKey(ctx, connect.NewRequest(&keeperpb.FenceKeyRequest{
-			Volume: act.Volume, VictimKey: act.VictimKey, VictimNode: act.Node, VictimEpoch: act.Epoch,
-		}))
+		request := &keeperpb.FenceKeyRequest{Volume: act.Volume, VictimKey: act.VictimKey, VictimNode: act.Node, VictimEpoch: act.Epoch}
+		a.DB.View(func(s *pb.State) { request.VictimInitiator = s.Nodes[act.Node].GetFacts().GetInitiator() })
+		res, err := a.Keeper.FenceKey(ctx, connect.NewRequest(request))
 		if err != nil {
 			return err
 		}

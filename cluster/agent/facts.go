@@ -21,6 +21,9 @@ import (
 // Facts returns this node's hardware and software properties.
 func (s *Server) Facts(ctx context.Context) *pb.NodeFacts {
 	f := &pb.NodeFacts{Version: cluster.Version, Format: cluster.Format, BootId: bootID()}
+	if s.SAN != nil {
+		f.Initiator = s.SAN.InitiatorName()
+	}
 	meter.Capacity(f)
 	f.QemuVersion = s.qemuVersion(ctx)
 	s.LookAccelerator(ctx, f)

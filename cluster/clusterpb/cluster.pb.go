@@ -9664,6 +9664,7 @@ type NodeFacts struct {
 	Stopping      bool          `protobuf:"varint,1300,opt,name=stopping,proto3" json:"stopping,omitempty"`                              // the node's clusterd was told to stop, and has not started since
 	MachineTypes  *MachineTypes `protobuf:"bytes,1620,opt,name=machine_types,json=machineTypes,proto3" json:"machine_types,omitempty"`   // unset: not reported
 	LogKey        []byte        `protobuf:"bytes,2140,opt,name=log_key,json=logKey,proto3" json:"log_key,omitempty"`                     // the node's public key, to which raft's logs are encrypted
+	Initiator     string        `protobuf:"bytes,2240,opt,name=initiator,proto3" json:"initiator,omitempty"`                             // the node's iSCSI name; empty: not reported
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9857,6 +9858,13 @@ func (x *NodeFacts) GetLogKey() []byte {
 		return x.LogKey
 	}
 	return nil
+}
+
+func (x *NodeFacts) GetInitiator() string {
+	if x != nil {
+		return x.Initiator
+	}
+	return ""
 }
 
 // MachineTypes lists the versioned machine types of a node's QEMU.
@@ -29775,7 +29783,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\vNodeAddress\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x10\n" +
-	"\x03mac\x182 \x01(\tR\x03mac:\x04\x88\xb5\x18\x01\"\xdc\a\n" +
+	"\x03mac\x182 \x01(\tR\x03mac:\x04\x88\xb5\x18\x01\"\x81\b\n" +
 	"\tNodeFacts\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x17\n" +
 	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12\x1d\n" +
@@ -29806,7 +29814,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bstopping\x18\x94\n" +
 	" \x01(\bB\x04\x90\xb5\x18\x01R\bstopping\x12L\n" +
 	"\rmachine_types\x18\xd4\f \x01(\v2 .quorate.cluster.v1.MachineTypesB\x04\x90\xb5\x18\x01R\fmachineTypes\x12\"\n" +
-	"\alog_key\x18\xdc\x10 \x01(\fB\b\x90\xb5\x18\x01\xa0\xb6\x18\x04R\x06logKey:\x04\x88\xb5\x18\x01\"T\n" +
+	"\alog_key\x18\xdc\x10 \x01(\fB\b\x90\xb5\x18\x01\xa0\xb6\x18\x04R\x06logKey\x12#\n" +
+	"\tinitiator\x18\xc0\x11 \x01(\tB\x04\x90\xb5\x18\x01R\tinitiator:\x04\x88\xb5\x18\x01\"T\n" +
 	"\fMachineTypes\x12\x1e\n" +
 	"\acurrent\x18\x01 \x03(\tB\x04\x90\xb5\x18\x01R\acurrent\x12$\n" +
 	"\n" +

@@ -402,7 +402,8 @@ func (k *Keeper) fenceKey(ctx context.Context, m *keeperpb.FenceKeyRequest) (uin
 				return err
 			}
 		}
-		proof, err = disk.Fence(ctx, a.gate.LUN(), disk.FenceRequest{Own: a.key, Victim: disk.Key(m.VictimKey), Type: a.typ})
+		request := disk.FenceRequest{Own: a.key, Victim: disk.Key(m.VictimKey), Type: a.typ, VictimInitiator: m.VictimInitiator}
+		proof, err = disk.Fence(ctx, a.gate.LUN(), request)
 		return err
 	})
 	if err != nil {

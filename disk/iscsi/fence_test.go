@@ -109,7 +109,11 @@ func victim(urls string) int {
 				if sent.Add(1) == 2*lateSlots {
 					fmt.Println("writing")
 				}
-				err := luns[i%len(luns)].WriteAt(ctx, bytes.Repeat([]byte{'v', byte(n)}, size/2), int64(i*lateSize))
+				transfer := luns[i%len(luns)].WriteAt
+				if os.Getenv(readsEnv) != "" {
+					transfer = luns[i%len(luns)].ReadAt
+				}
+				err := transfer(ctx, bytes.Repeat([]byte{'v', byte(n)}, size/2), int64(i*lateSize))
 				var ua *disk.AttentionError
 				if err != nil && !errors.As(err, &ua) && !errors.Is(err, disk.ErrPathLost) {
 					return
@@ -120,6 +124,24 @@ func victim(urls string) int {
 	wg.Wait()
 	fmt.Println("refused")
 	return 0
+}
+
+// readsEnv makes the victim read instead.
+const readsEnv = "QUORATE_VICTIM_READS"
+
+// TestFenceOfASilentReader fences a node that lost power or hangs during large reads. tgt acknowledges no reset while their data waits.
+func TestFenceOfASilentReader(t *testing.T) {
+	_, o := startTarget(t)
+	ctx, lun := testContext(t), admitted(t, node(o, "a"), 0xa).LUN()
+	t.Setenv(sizeEnv, fmt.Sprint(1<<20))
+	t.Setenv(readsEnv, "1")
+	cmd, _ := startVictim(t, URL(o.Portal, o.Target, o.LUN))
+	defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()
+	must(t, cmd.Process.Signal(syscall.SIGSTOP))
+	_, err := disk.Fence(ctx, lun, disk.FenceRequest{
+		Own: 0xa, Victim: 0xb, Type: disk.WriteExclusiveRegistrantsOnly, VictimInitiator: node(o, "victim").InitiatorName,
+	})
+	must(t, err)
 }
 
 func startVictim(t *testing.T, url string) (*exec.Cmd, *bufio.Scanner) {

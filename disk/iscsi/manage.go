@@ -34,11 +34,30 @@ func (p path) ResetUnit(ctx context.Context) error {
 // name and ISID reinstates the session (RFC 7143 section 6.3.5), whether or not the initiator is alive. A
 // session belongs to the portal group in which it was created, so this is done in every group.
 func (p path) EndSession(ctx context.Context, name string) error {
+	return p.endSession(ctx, name, reinstate)
+}
+
+// EndSessionWithSecurityStage is EndSession for tgt, which reinstates a session only at the end of a login's security stage
+// (login_security_done in its usr/iscsi/iscsid.c). libiscsi skips that stage unless it has an account. It then offers "CHAP,None", and
+// a target without accounts chooses None.
+func (p path) EndSessionWithSecurityStage(ctx context.Context, name string) error {
+	return p.endSession(ctx, name, func(ctx context.Context, o Options) error {
+		if o.CHAP.User == "" {
+			o.CHAP = CHAP{User: "none", Password: "never-asked-for"}
+		}
+		return reinstate(ctx, o)
+	})
+}
+
+// loginAs logs in with another initiator's options, and out again.
+type loginAs func(context.Context, Options) error
+
+func (p path) endSession(ctx context.Context, name string, login loginAs) error {
 	if name == p.o.InitiatorName {
 		return errors.New("the session is this node's own")
 	}
 	if r := p.o.route; r != nil {
-		return p.endAt(ctx, name, r.working())
+		return p.endAt(ctx, name, r.working(), login)
 	}
 	var others sync.WaitGroup
 	defer others.Wait()
@@ -47,16 +66,16 @@ func (p path) EndSession(ctx context.Context, name string) error {
 	for _, portal := range p.otherGroups(ask) {
 		o := p.o
 		o.InitiatorName, o.Portal = name, portal
-		others.Go(func() { _ = reinstate(ask, o) }) // the initiator may have no session there
+		others.Go(func() { _ = login(ask, o) }) // the initiator may have no session there
 	}
 	o := p.o
 	o.InitiatorName = name
-	return reinstate(ctx, o)
+	return login(ctx, o)
 }
 
 // endAt terminates another initiator's session on each of the paths. It works sequentially, because two
 // portals may be in the same group.
-func (p path) endAt(ctx context.Context, name string, paths []destination) (err error) {
+func (p path) endAt(ctx context.Context, name string, paths []destination, login loginAs) (err error) {
 	for _, to := range paths {
 		o := p.options()
 		o.InitiatorName = name
@@ -64,7 +83,7 @@ func (p path) endAt(ctx context.Context, name string, paths []destination) (err 
 		o.Target = to.target
 		o.LUN = to.lun
 		o.route = nil
-		err = errors.Join(err, reinstate(ctx, o))
+		err = errors.Join(err, login(ctx, o))
 	}
 	return err
 }

@@ -205,6 +205,18 @@ func (u *Unit) EndSessions(ctx context.Context, victim disk.Key) error {
 	return u.wrapError("end sessions with", err)
 }
 
+// EndSessionsOf is EndSessions for a target that does not tell who has a key. The transport must have a method
+// EndSessionWithSecurityStage(ctx, name) error.
+func (u *Unit) EndSessionsOf(ctx context.Context, initiator string) error {
+	t, ok := u.t.(interface {
+		EndSessionWithSecurityStage(ctx context.Context, name string) error
+	})
+	if !ok {
+		return u.wrapError("end sessions with", disk.ErrUnsupported)
+	}
+	return u.wrapError("end sessions with", t.EndSessionWithSecurityStage(ctx, initiator))
+}
+
 // Capabilities queries the features that the target supports.
 func (u *Unit) Capabilities(ctx context.Context) (disk.Capabilities, error) {
 	c, err := Capabilities(ctx, u.t)

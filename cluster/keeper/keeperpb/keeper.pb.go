@@ -1799,13 +1799,14 @@ func (x *FormatResponse) GetUuid() string {
 }
 
 type FenceKeyRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
-	VictimKey     uint64                 `protobuf:"varint,2,opt,name=victim_key,json=victimKey,proto3" json:"victim_key,omitempty"`
-	VictimNode    uint64                 `protobuf:"varint,3,opt,name=victim_node,json=victimNode,proto3" json:"victim_node,omitempty"`
-	VictimEpoch   uint64                 `protobuf:"varint,4,opt,name=victim_epoch,json=victimEpoch,proto3" json:"victim_epoch,omitempty"` // the node epoch to which the key belongs; 0: not given
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Volume          string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	VictimKey       uint64                 `protobuf:"varint,2,opt,name=victim_key,json=victimKey,proto3" json:"victim_key,omitempty"`
+	VictimNode      uint64                 `protobuf:"varint,3,opt,name=victim_node,json=victimNode,proto3" json:"victim_node,omitempty"`
+	VictimEpoch     uint64                 `protobuf:"varint,4,opt,name=victim_epoch,json=victimEpoch,proto3" json:"victim_epoch,omitempty"`            // the node epoch to which the key belongs; 0: not given
+	VictimInitiator string                 `protobuf:"bytes,5,opt,name=victim_initiator,json=victimInitiator,proto3" json:"victim_initiator,omitempty"` // the node's iSCSI name; empty: not known
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *FenceKeyRequest) Reset() {
@@ -1864,6 +1865,13 @@ func (x *FenceKeyRequest) GetVictimEpoch() uint64 {
 		return x.VictimEpoch
 	}
 	return 0
+}
+
+func (x *FenceKeyRequest) GetVictimInitiator() string {
+	if x != nil {
+		return x.VictimInitiator
+	}
+	return ""
 }
 
 type FenceKeyResponse struct {
@@ -3858,14 +3866,15 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\x05force\x18\x04 \x01(\bR\x05force\"8\n" +
 	"\x0eFormatResponse\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x03R\x04size\x12\x12\n" +
-	"\x04uuid\x18\x02 \x01(\tR\x04uuid\"\x8c\x01\n" +
+	"\x04uuid\x18\x02 \x01(\tR\x04uuid\"\xb7\x01\n" +
 	"\x0fFenceKeyRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1d\n" +
 	"\n" +
 	"victim_key\x18\x02 \x01(\x04R\tvictimKey\x12\x1f\n" +
 	"\vvictim_node\x18\x03 \x01(\x04R\n" +
 	"victimNode\x12!\n" +
-	"\fvictim_epoch\x18\x04 \x01(\x04R\vvictimEpoch\"2\n" +
+	"\fvictim_epoch\x18\x04 \x01(\x04R\vvictimEpoch\x12)\n" +
+	"\x10victim_initiator\x18\x05 \x01(\tR\x0fvictimInitiator\"2\n" +
 	"\x10FenceKeyResponse\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\rR\n" +
