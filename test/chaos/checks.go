@@ -114,6 +114,25 @@ func (r *run) settle(ctx context.Context) error {
 	})
 }
 
+// repeatRenames repeats the renames that a crash has interrupted after their directory got its name, as docs/tasks.md asks. Such a
+// directory still has the settings file of the former name.
+func (r *run) repeatRenames(ctx context.Context) error {
+	files, err := r.listFiles(ctx)
+	errs := []error{err}
+	for _, file := range files {
+		parts := strings.Split(file, "/")
+		if len(r.faults) == 0 || len(parts) != 3 {
+			continue
+		}
+		old, isSettings := strings.CutSuffix(parts[2], ".yaml")
+		if next := parts[1]; isSettings && vmID(old) == vmID(next) && nameAge(old) < nameAge(next) {
+			r.count("rename repeated", 0)
+			errs = append(errs, r.tell(ctx, "vm", "set", old, "--name", next))
+		}
+	}
+	return errors.Join(errs...)
+}
+
 // adoptVMs adds the VMs whose `vm add` was interrupted. A second directory of a known VM is left to checkFiles.
 func (r *run) adoptVMs(ctx context.Context) error {
 	vms, err := r.listVMs(ctx)

@@ -182,6 +182,7 @@ func (r *run) playRound(ctx context.Context, round uint64) {
 	workers.Wait()
 
 	r.check(ctx, "stuck", r.settle)
+	r.check(ctx, "rename-stays-incomplete", r.repeatRenames)
 	r.check(ctx, "cannot-be-added", r.adoptVMs)
 	forked := r.history.forked()
 	if r.check(ctx, "cannot-be-read", func(ctx context.Context) (err error) { after, err = r.readFacts(ctx); return err }) {
