@@ -23,6 +23,7 @@ import (
 	"quorate/internal/message/messagepb"
 	"quorate/internal/mutant"
 	"quorate/internal/rpcerr"
+	"quorate/protection/capture"
 	"quorate/resources/vm"
 )
 
@@ -439,6 +440,9 @@ func (a *Agent) startProcess(ctx context.Context, folder string, act cluster.Sta
 		return err
 	}
 	a.clearStates(folder, act.Group)
+	if a.Host != nil { // a node that returns from a crash ends its backups before it has mounted their volumes
+		a.ReportJob("removing the scratch files of a backup of "+act.Group, act.Group, capture.CleanFolder(ctx, folder))
+	}
 	if err := a.Checkpoints.Settle(ctx, act.Group, folder); err != nil {
 		return err
 	}

@@ -222,8 +222,8 @@ func runCancellable[T any](ctx context.Context, do func() (T, error), late func(
 	}
 }
 
-// Clean implements Data. A scratch file left in the directory of a stopped VM is harmless, and the next
-// backup replaces it.
+// Clean implements Data. A scratch file left in the directory of a stopped VM is harmless, and its next
+// start or backup removes it.
 func (s Server) Clean(ctx context.Context, machine string) error {
 	if mc := s.Machine(machine); mc != nil {
 		err := capture.Clean(ctx, mc)

@@ -32,8 +32,10 @@ func TestSweepRemovesOnlyOldEmptyDirectoriesWithoutALock(t *testing.T) {
 
 func TestInterruptedWriteIsNotAForeignFile(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, ".web.yaml.new-123"), nil, 0o600); err != nil {
-		t.Fatal(err)
+	for _, name := range []string{".web.yaml.new-123", ".backup-scratch-0"} {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if foreign, err := (Place{Folder: dir}).Foreign(); len(foreign) > 0 || err != nil {
 		t.Errorf("Foreign = %v, %v, want none", foreign, err)
