@@ -262,6 +262,8 @@ func CodedTaskWaits(s *pb.State, t *pb.Task) message.Text {
 			BackupJobOf(g, t.Ref).GetCodedReason().Text(BackupJobOf(g, t.Ref).GetReason()))
 	case t.Operation == opMerge && g.Checkpoints.PostponedMs != 0:
 		why = catalog.MergePostponed.With(mergePostponed)
+	case t.Operation == opMerge && g.Status.GetState() == pb.GroupState_GROUP_STATE_PAUSED:
+		why = catalog.IsPaused.With()
 	case t.Operation == opMerge:
 		why = g.Checkpoints.CodedFault.Text(g.Checkpoints.Fault)
 	}

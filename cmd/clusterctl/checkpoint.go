@@ -300,13 +300,31 @@ func (c *cmdCheckpointDelete) run(ctx context.Context, cl *client.Client, args [
 // mergePollInterval is the polling interval for the progress of a merge.
 const mergePollInterval = 200 * time.Millisecond
 
+// pollsPerReason says at every how many polls a merge that has not begun is asked for its reason.
+const pollsPerReason = 10
+
+// mergeWaitsFor returns why the merge of a VM waits, or "" if it does not, or if the node has no tasks.
+func mergeWaitsFor(ctx context.Context, cl *client.Client, vm string) string {
+	res, err := cl.Cluster.TaskList(ctx, connect.NewRequest(&apipb.TaskListRequest{Machine: vm}))
+	if err != nil {
+		return ""
+	}
+	for _, task := range res.Msg.Tasks {
+		if task.Operation == "merge" && task.State == "waiting" {
+			return task.Reason
+		}
+	}
+	return ""
+}
+
 // waitForMerge waits until the deleted checkpoints are merged, and shows the progress.
 func (c *cmdCheckpointDelete) waitForMerge(ctx context.Context, cl *client.Client) error {
 	line := c.app.live(c.app.err)
 	defer line.clear()
 	tick := time.NewTicker(mergePollInterval)
 	defer tick.Stop()
-	for {
+	told := ""
+	for polls := 1; ; polls++ {
 		res, err := cl.Cluster.CheckpointList(ctx, connect.NewRequest(&apipb.CheckpointListRequest{Name: c.req.Name}))
 		switch {
 		case connect.CodeOf(err) == connect.CodeNotFound: // its exit status would say that nothing was deleted
@@ -320,6 +338,13 @@ func (c *cmdCheckpointDelete) waitForMerge(ctx context.Context, cl *client.Clien
 			return fmt.Errorf("the checkpoints are deleted, but their space is not free yet. %s", mergeText(res.Msg))
 		case !c.app.asJSON() && (line.terminal || res.Msg.MergeBytes > 0):
 			line.update("merge", mergeText(res.Msg))
+		}
+		if polls%pollsPerReason == 0 && res.Msg.MergeBytes == 0 && !c.app.asJSON() {
+			if reason := mergeWaitsFor(ctx, cl, c.req.Name); reason != "" && reason != told {
+				told = reason
+				line.clear()
+				c.app.printf("The merge of %s is waiting: %s.\n", clean(c.req.Name), clean(reason))
+			}
 		}
 		select {
 		case <-ctx.Done():

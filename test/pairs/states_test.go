@@ -40,11 +40,12 @@ var vmStates = map[string]vmState{
 	"excluded-disk": {fixture: fixture{running: true, excluded: true}, shown: "online", refuses: needOff},
 	"paused": {
 		fixture: fixture{running: true}, enter: "vm pause VM", shown: "paused",
-		refuses: needOff + " migration quick-migration storage-move attach checkpoint replication failover", waits: "backup",
+		refuses: needOff + " restart reset migration quick-migration storage-move attach checkpoint replication failover",
+		waits:   "backup merge",
 	},
 	"saved": {
 		fixture: fixture{running: true}, enter: "vm save VM", shown: "saved",
-		refuses: needProcess + " restore rename template remove failover settings-change disk-change",
+		refuses: needProcess + " save clone storage-move restore rename template remove failover settings-change disk-change",
 	},
 	"copying": {
 		fixture: fixture{point: true}, enter: "backup restore VM --replace --yes --start --no-wait --bandwidth 1KiB", shown: "online",
@@ -129,7 +130,8 @@ func testInState(t *testing.T, state vmState, name string, c stateCommand) {
 	t.Logf("`%s` has the status %d, and says: %s%s", res.Command, res.Status, res.Stdout, res.Stderr)
 	checkAnswer(t, res, v, time.Since(began) >= limit, refuses, waits)
 	want := state.shown
-	if res.Status == 0 && c.leaves != "" {
+	keepsSavedState := state.shown == "saved" && name == "stop" // only `vm discard-state` destroys it
+	if res.Status == 0 && c.leaves != "" && !keepsSavedState {
 		want = c.leaves
 	}
 	if got := v.info(v.name).State; got != want && want != "any" && (want != "gone" || got != "") {
