@@ -49,6 +49,8 @@ type Options struct {
 	Bin string
 	// Nodes is the number of nodes; the default is 2.
 	Nodes int
+	// Spare is the number of nodes, counted from the last, that do not join the cluster.
+	Spare int
 	// Standby adds a node, which is a cluster by itself and a peer for replicas.
 	Standby bool
 	// Ballast is the data on a guest's disk besides its records, in bytes; the default is 4 MiB.
@@ -64,12 +66,11 @@ type Rig struct {
 	Image, TargetDir string
 	// Standby is the only node of the cluster StandbySite, or empty.
 	Standby string
+	members int
 }
 
 // Members returns the nodes of the first cluster.
-func (r *Rig) Members() []string {
-	return slices.DeleteFunc(r.Lab.Nodes(), func(node string) bool { return node == r.Standby })
-}
+func (r *Rig) Members() []string { return r.Lab.Nodes()[:r.members] }
 
 // Up starts a lab and creates the cluster, without VMs.
 func Up(ctx context.Context, o Options) (*Rig, error) {
@@ -79,6 +80,7 @@ func Up(ctx context.Context, o Options) (*Rig, error) {
 	}
 	r := &Rig{Dir: dir, Image: filepath.Join(dir, "guest.raw"), TargetDir: filepath.Join(dir, Target)}
 	o.Nodes = cmp.Or(o.Nodes, 2)
+	r.members = o.Nodes - o.Spare
 	if o.Standby {
 		o.Nodes++
 		r.Standby = fmt.Sprint("s", o.Nodes)
@@ -119,7 +121,7 @@ func (r *Rig) raiseLab(ctx context.Context, o Options) (err error) {
 func (r *Rig) createCluster(ctx context.Context) error {
 	create := []string{"create", "--name", "rig", "--portal", lab.Portal}
 	for _, node := range r.Lab.Nodes() {
-		if node != r.Standby {
+		if slices.Contains(r.Members(), node) {
 			create = append(create, "--node", node)
 		}
 		if err := Eventually(ctx, time.Minute, func() error { return r.Ctl(ctx, node, "node", "show").Err() }); err != nil {
