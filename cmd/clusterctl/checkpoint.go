@@ -300,10 +300,10 @@ func (c *cmdCheckpointDelete) run(ctx context.Context, cl *client.Client, args [
 // mergePollInterval is the polling interval for the progress of a merge.
 const mergePollInterval = 200 * time.Millisecond
 
-// pollsPerReason says at every how many polls a merge that has not begun is asked for its reason.
+// pollsPerReason is the number of polls between two queries for the reason why a merge has not begun.
 const pollsPerReason = 10
 
-// mergeWaitsFor returns why the merge of a VM waits, or "" if it does not, or if the node has no tasks.
+// mergeWaitsFor returns why the merge of a VM waits, or "" if it does not wait or the tasks cannot be read.
 func mergeWaitsFor(ctx context.Context, cl *client.Client, vm string) string {
 	res, err := cl.Cluster.TaskList(ctx, connect.NewRequest(&apipb.TaskListRequest{Machine: vm}))
 	if err != nil {
