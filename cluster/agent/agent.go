@@ -245,6 +245,9 @@ func (a *Agent) catchUp() {
 // step polls this node once, and starts the actions that the replicated state requires.
 func (a *Agent) step() {
 	local := a.poll(a.Ctx)
+	if a.Ctx.Err() != nil { // the stop has cancelled the poll's queries, so every QEMU would seem to hang
+		return
+	}
 	var actions []cluster.Action
 	a.DB.Read(func(d *cluster.Database) {
 		if d.State().Cluster != nil && !a.retired.Load() {
