@@ -37,13 +37,18 @@ func agent() {
 		fmt.Println("agent bad", err)
 		return
 	}
+	awaitClient, err := watchPort(fd)
+	if err != nil {
+		fmt.Println("agent bad", err)
+		return
+	}
 	running := map[int]chan int{}
 	var line []byte
 	buf := make([]byte, 4096)
 	for {
 		n, err := syscall.Read(fd, buf)
 		if n <= 0 || err != nil { // no client is connected
-			time.Sleep(50 * time.Millisecond)
+			awaitClient()
 			continue
 		}
 		line = append(line, buf[:n]...)
@@ -63,6 +68,17 @@ func agent() {
 			}
 		}
 	}
+}
+
+// watchPort returns a function that waits for the next change of a port. A port without a client is always ready, so the wait is
+// edge-triggered. Polling it instead would keep an emulated VM busy.
+func watchPort(fd int) (awaitChange func(), err error) {
+	const edgeTriggered = 1 << 31 // EPOLLET, which package syscall has as a negative number
+	epoll, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
+	if err == nil {
+		err = syscall.EpollCtl(epoll, syscall.EPOLL_CTL_ADD, fd, &syscall.EpollEvent{Events: syscall.EPOLLIN | edgeTriggered})
+	}
+	return func() { _, _ = syscall.EpollWait(epoll, make([]syscall.EpollEvent, 1), -1) }, err
 }
 
 func answerTo(q question, running map[int]chan int) map[string]any {
