@@ -116,9 +116,9 @@ fuzz: deps ## run all fuzzers, for MINUTES=10 together
 	@test/fuzz $(or $(MINUTES),10)
 
 .PHONY: scenarios
-scenarios: lab-deps build ## failure scenarios on the lab, with a log of each step; RUN=name for some of them: about an hour
-	@.ci/packages --tests
-	$(GO) test -v -count=1 -timeout 120m ./test/scenarios -all -run 'TestScenarios/($(RUN))'
+scenarios: lab-deps build ## failure scenarios on the lab, with a log of each step; RUN=name for some of them; installs sshd: 90 minutes
+	@.ci/packages --tests openssh-server
+	$(GO) test -v -count=1 -timeout 180m ./test/scenarios -all -run 'TestScenarios/($(RUN))'
 
 .PHONY: test-pairs
 test-pairs: lab-deps ## every ordered pair of operations on one VM, on the lab; RUN=first/second for some of them: half an hour
