@@ -14,7 +14,6 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/choice"
 	"quorate/internal/quantity"
 	"quorate/internal/recordtext"
 )
@@ -45,7 +44,7 @@ func (r *recordFilters) add(cmd *cobra.Command, a *app) {
 	complete(cmd, "object", a.names(groupNames))
 	complete(cmd, "user", cobra.NoFileCompletions)
 	complete(cmd, "until", cobra.NoFileCompletions)
-	complete(cmd, "type", cobra.FixedCompletions([]string{"call", "sign-in", "sign-out", "event"}, cobra.ShellCompDirectiveNoFileComp))
+	ownWords(cmd, "type", "call", "sign-in", "sign-out", "event")
 }
 
 func (r *recordFilters) request(a *app) (req *apipb.RecordSearchRequest, err error) {
@@ -166,7 +165,7 @@ line.`,
 	}
 	c.filters.add(cmd, c.app)
 	cmd.Flags().StringVar(&c.format, "format", "", "`format`: csv or json (default csv, or json with -o json)")
-	complete(cmd, "format", cobra.FixedCompletions(recordtext.Formats, cobra.ShellCompDirectiveNoFileComp))
+	ownWords(cmd, "format", recordtext.Formats...)
 	return cmd
 }
 
@@ -175,16 +174,12 @@ func (c *cmdRecordExport) run(ctx context.Context, cl *client.Client, _ []string
 	if c.app.asJSON() {
 		standard = recordtext.FormatJSON
 	}
-	format, err := choice.Of(cmp.Or(c.format, standard), recordtext.Formats)
-	if err != nil {
-		return usage("--format: %v: use csv or json", err)
-	}
 	req, err := c.filters.request(c.app)
 	if err != nil {
 		return err
 	}
 	out := bufio.NewWriterSize(c.app.out, 64<<10)
-	export, err := recordtext.NewWriter(out, format, c.app.zone)
+	export, err := recordtext.NewWriter(out, cmp.Or(c.format, standard), c.app.zone)
 	if err != nil {
 		return err
 	}

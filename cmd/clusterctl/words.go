@@ -68,6 +68,13 @@ func typesOfResources() (names []string) {
 	return names
 }
 
+// ownWords gives a flag of a command its words, instead of those that wordLists has for flags of that name.
+func ownWords(cmd *cobra.Command, flag string, words ...string) {
+	f := cmd.Flags().Lookup(flag)
+	f.Value = wordValue{f.Value, wordList{words: words}}
+	complete(cmd, flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+}
+
 // wordValue is a flag's value that is one word of a list, or several.
 type wordValue struct {
 	pflag.Value

@@ -89,3 +89,22 @@ func TestCommandsAndFlagsWhateverTheirCase(t *testing.T) {
 		}
 	}
 }
+
+// TestEveryCompletedWordIsAccepted finds a flag that has got the word list of another flag with its name.
+func TestEveryCompletedWordIsAccepted(t *testing.T) {
+	root := newApp(strings.NewReader(""), nil, nil).root()
+	root.PersistentFlags().Lookup("socket").Value.Set(t.TempDir() + "/none") // no clusterd is contacted
+	eachFlag(root, func(cmd *cobra.Command, f *pflag.Flag) {
+		complete, completes := cmd.GetFlagCompletionFunc(f.Name)
+		if _, hasWords := f.Value.(wordValue); !completes || !hasWords {
+			return
+		}
+		words, _ := complete(cmd, nil, "")
+		for _, word := range words {
+			word, _, _ = strings.Cut(word, "\t") // a description follows
+			if err := f.Value.Set(word); err != nil {
+				t.Errorf("%s --%s completes to %s, and refuses it: %v", cmd.CommandPath(), f.Name, word, err)
+			}
+		}
+	})
+}
