@@ -35,3 +35,15 @@ func (m *Monitor) ExpandCPUModel(ctx context.Context, model CPUModel) (CPUModel,
 	err := m.Execute(ctx, "query-cpu-model-expansion", args, &r)
 	return r.Model, err
 }
+
+// QueryCPUThreads returns the ID of each vCPU's thread (CpuInfoFast in qapi/machine.json of QEMU). It interrupts no vCPU.
+func (m *Monitor) QueryCPUThreads(ctx context.Context) (threads []int, err error) {
+	var cpus []struct {
+		Thread int `json:"thread-id"`
+	}
+	err = m.Execute(ctx, "query-cpus-fast", nil, &cpus)
+	for _, cpu := range cpus {
+		threads = append(threads, cpu.Thread)
+	}
+	return threads, err
+}

@@ -34,3 +34,27 @@ func (m *Monitor) AddMemoryBackend(ctx context.Context, id string, bytes int64) 
 func (m *Monitor) DeleteObject(ctx context.Context, id string) error {
 	return m.Execute(ctx, "object-del", map[string]any{"id": id}, nil)
 }
+
+// GuestMemory is what a guest has reported to its balloon device, in bytes (docs/interop/virtio-balloon-stats.rst of QEMU).
+type GuestMemory struct {
+	// Updated is when the guest last reported, in seconds since 1970 by the host's clock. It is 0 if it never has.
+	Updated int64 `json:"last-update"`
+	Stats   struct {
+		Total     GuestStatistic `json:"stat-total-memory"`
+		Free      GuestStatistic `json:"stat-free-memory"`
+		Available GuestStatistic `json:"stat-available-memory"`
+		SwappedIn GuestStatistic `json:"stat-swap-in"`
+	} `json:"stats"`
+}
+
+// GuestStatistic is a number that a guest may report.
+type GuestStatistic float64
+
+// Known reports whether the guest has reported the number. QEMU has -1 for the others, and prints that as an unsigned number.
+func (s GuestStatistic) Known() bool { return s >= 0 && s < 1<<63 }
+
+// QueryGuestMemory returns the statistics of the balloon device with an ID.
+func (m *Monitor) QueryGuestMemory(ctx context.Context, device string) (memory GuestMemory, err error) {
+	err = m.Execute(ctx, "qom-get", map[string]any{"path": "/machine/peripheral/" + device, "property": "guest-stats"}, &memory)
+	return memory, err
+}

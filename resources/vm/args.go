@@ -71,6 +71,7 @@ func (v invocation) args() ([]string, *passedFiles) {
 	a = append(a, s.addedArgs(v.accel)...)
 	a = append(a, s.busArgs()...)
 	a = append(a, s.guestDeviceArgs()...)
+	a = append(a, s.balloonArgs()...)
 	a = append(a, v.diskArgs(files)...)
 	a = append(a, v.driveArgs(files)...)
 	a = append(a, v.cardArgs(files)...)

@@ -7,8 +7,10 @@ import "strings"
 const (
 	// revisionTuned has NICs with several queues and only offloads that every kernel has, more USB
 	// ports, no sleep states, more paravirtual CPU features, and timers that suit Windows.
-	revisionTuned  = 1
-	newestRevision = revisionTuned
+	revisionTuned = 1
+	// revisionBalloon has a balloon device, through which the guest reports its memory.
+	revisionBalloon = 2
+	newestRevision  = revisionBalloon
 )
 
 func (s Settings) tuned() bool { return s.Revision >= revisionTuned }

@@ -17,7 +17,7 @@ var modules = []string{
 	"drivers/virtio/virtio_ring", "drivers/virtio/virtio", "drivers/virtio/virtio_pci_modern_dev",
 	"drivers/virtio/virtio_pci_legacy_dev", "drivers/virtio/virtio_pci", "drivers/char/hw_random/virtio-rng",
 	"drivers/block/virtio_blk", "net/core/failover", "drivers/net/net_failover", "drivers/net/virtio_net",
-	"drivers/acpi/button", "drivers/input/evdev", "drivers/char/virtio_console",
+	"drivers/acpi/button", "drivers/input/evdev", "drivers/char/virtio_console", "drivers/virtio/virtio_balloon",
 }
 
 // entry is one file of the initrd.
@@ -30,7 +30,7 @@ type entry struct {
 
 // makeInitrd compiles the counter and packs it with busybox and the modules.
 func makeInitrd(ctx context.Context, o Options, p parts) (string, error) {
-	madeOf, dir := [][]byte{counterSource, agentSource, initScript, []byte(p.modules)}, o.Dir
+	madeOf, dir := [][]byte{counterSource, agentSource, initScript, fmt.Append(nil, p.modules, modules)}, o.Dir
 	var program []byte
 	if o.Program != "" {
 		var err error
