@@ -8,6 +8,7 @@ import (
 
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/internal/vmcounters"
 	"quorate/internal/catalog"
 )
 
@@ -24,9 +25,9 @@ func (h *API) Load(_ context.Context, r *connect.Request[apipb.LoadRequest]) (*c
 	res := answer.Load(l)
 	if r.Msg.Traffic {
 		res.Traffic = h.vmTraffic.measure(time.Now(), func() map[string]trafficCounters {
-			machines := map[string]countedMachine{}
+			machines := map[string]vmcounters.Machine{}
 			for name := range l.Machines {
-				if mc, is := m.Machine(name).(countedMachine); is {
+				if mc, is := m.Machine(name).(vmcounters.Machine); is {
 					machines[name] = mc
 				}
 			}

@@ -1,18 +1,14 @@
 package metrics
 
 import (
-	"cmp"
 	"context"
-	"strings"
-	"sync"
-	"time"
+	"math"
 
-	"github.com/prometheus/procfs"
+	"github.com/prometheus/client_golang/prometheus"
 
-	"quorate/cluster/agent"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/vmcounters"
 	"quorate/cluster/member"
-	"quorate/internal/qmp"
 )
 
 var (
@@ -22,18 +18,17 @@ var (
 	vmOps     = desc("vm_disk_operations_total", "Reads, writes and flushes of a VM's disk.", "vm", "disk", "operation")
 	vmTime    = desc("vm_disk_seconds_total", "Total time spent in reads, writes and flushes of a VM's disk.", "vm", "disk", "operation")
 	vmNetwork = desc("vm_network_bytes_total", "Bytes that a VM has received and sent over a NIC.", "vm", "mac", "direction")
+
+	vmCPUWait     = desc("vm_cpu_wait_seconds_total", "Time for which a VM's vCPUs were ready to run but had no host CPU.", "vm")
+	vmThrottle    = desc("vm_migration_throttle_ratio", "Share of CPU time that a live migration takes from a VM.", "vm")
+	vmEmulated    = desc("vm_emulated", "1 if a VM runs without KVM.", "vm")
+	vmGuestMemory = desc("vm_guest_memory_used_bytes", "Memory that a guest uses; missing without its balloon driver.", "vm")
+	vmGuestSwapIn = desc("vm_guest_swap_in_bytes_total", "Bytes that a guest has read from its own swap space.", "vm")
+	vmSwapped     = desc("vm_swapped_bytes", "Memory of a VM that is in this node's swap space.", "vm")
 )
 
-// measured is implemented by QEMU VMs, but not necessarily by fakes.
-type measured interface {
-	Monitor(ctx context.Context) (*qmp.Monitor, error)
-	Parts() (disks, cards map[string]string)
-}
-
-// machines collects the metrics of this node's running VMs concurrently, so that a hung QEMU loses only its
-// own disk metrics.
+// machines collects the metrics of this node's running VMs.
 func (s *sample) machines(m *member.Member) {
-	var running []agent.Machine
 	var names []string
 	m.DB.View(func(db *pb.State) {
 		for name, g := range db.Groups {
@@ -42,80 +37,53 @@ func (s *sample) machines(m *member.Member) {
 			}
 		}
 	})
+	running := map[string]vmcounters.Machine{}
 	for _, name := range names {
-		if mc := m.Machine(name); mc != nil {
-			running = append(running, mc)
+		if mc, counted := m.Machine(name).(vmcounters.Machine); counted {
+			running[name] = mc
 		}
 	}
-	proc, err := procfs.NewDefaultFS()
-	if err != nil || len(running) == 0 {
-		return
-	}
-	links, _ := proc.NetDev() // on error, NIC metrics are omitted
 	ctx, cancel := context.WithTimeout(m.Ctx, scrapeTimeout)
 	defer cancel()
-	found := make([]sample, len(running))
-	var work sync.WaitGroup
-	for i, mc := range running {
-		work.Go(func() {
-			found[i].process(proc, mc)
-			if q, ok := mc.(measured); ok {
-				found[i].devices(ctx, mc.Name(), q, links)
-			}
-		})
-	}
-	work.Wait()
-	for _, one := range found {
-		s.metrics = append(s.metrics, one.metrics...)
+	for name, counters := range vmcounters.Read(ctx, running, vmcounters.All) {
+		s.process(name, counters)
+		s.devices(name, counters)
 	}
 }
 
-func (s *sample) process(proc procfs.FS, mc agent.Machine) {
-	p, err := proc.Proc(mc.PID())
-	if err != nil {
-		return // it has ended
-	}
-	if st, err := p.Stat(); err == nil {
-		s.counter(vmCPU, st.CPUTime(), mc.Name())
-		s.gauge(vmMemory, float64(st.ResidentMemory()), mc.Name())
+func (s *sample) process(name string, c vmcounters.Counters) {
+	for _, metric := range []struct {
+		desc  *prometheus.Desc
+		add   func(*prometheus.Desc, float64, ...string)
+		value float64
+	}{
+		{vmCPU, s.counter, c.CPUSeconds},
+		{vmCPUWait, s.counter, c.CPUWaitSeconds},
+		{vmThrottle, s.gauge, c.Throttle},
+		{vmEmulated, s.gauge, c.Emulated},
+		{vmMemory, s.gauge, c.Resident},
+		{vmSwapped, s.gauge, c.Swapped},
+		{vmGuestMemory, s.gauge, c.GuestUsed},
+		{vmGuestSwapIn, s.counter, c.GuestSwappedIn},
+	} {
+		if !math.IsNaN(metric.value) {
+			metric.add(metric.desc, metric.value, name)
+		}
 	}
 }
 
-func (s *sample) devices(ctx context.Context, name string, mc measured, links procfs.NetDev) {
-	disks, cards := mc.Parts()
-	for tap, mac := range cards {
-		if link, there := links[tap]; there { // the node receives what the VM sends
-			s.counter(vmNetwork, float64(link.TxBytes), name, mac, "received")
-			s.counter(vmNetwork, float64(link.RxBytes), name, mac, "sent")
-		}
+func (s *sample) devices(name string, c vmcounters.Counters) {
+	for _, n := range c.NICs {
+		s.counter(vmNetwork, float64(n.Received), name, n.MAC, "received")
+		s.counter(vmNetwork, float64(n.Sent), name, n.MAC, "sent")
 	}
-	monitor, err := mc.Monitor(ctx)
-	if err != nil {
-		return
-	}
-	all, err := monitor.QueryBlockStats(ctx)
-	if err != nil {
-		return
-	}
-	for _, b := range all {
-		node, _, _ := strings.Cut(cmp.Or(b.Device, b.Node), "-") // storage moves and checkpoints add a suffix
-		disk := disks[node]
-		if disk == "" {
-			continue // a CD drive, or the memory of the firmware
-		}
-		for _, o := range []struct {
-			name               string
-			bytes, count, time uint64
-		}{
-			{"read", b.Stats.ReadBytes, b.Stats.Reads, b.Stats.ReadNS},
-			{"write", b.Stats.WrittenBytes, b.Stats.Writes, b.Stats.WriteNS},
-			{"flush", 0, b.Stats.Flushes, b.Stats.FlushNS},
-		} {
-			if o.name != "flush" {
-				s.counter(vmBytes, float64(o.bytes), name, disk, o.name)
+	for _, d := range c.Disks {
+		for operation, o := range map[string]vmcounters.Operations{"read": d.Reads, "write": d.Writes, "flush": d.Flushes} {
+			if operation != "flush" {
+				s.counter(vmBytes, float64(o.Bytes), name, d.Path, operation)
 			}
-			s.counter(vmOps, float64(o.count), name, disk, o.name)
-			s.counter(vmTime, time.Duration(o.time).Seconds(), name, disk, o.name)
+			s.counter(vmOps, float64(o.Count), name, d.Path, operation)
+			s.counter(vmTime, o.Time.Seconds(), name, d.Path, operation)
 		}
 	}
 }
