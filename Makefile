@@ -109,7 +109,7 @@ test-with-servers: ## the tests that need sshd, PostgreSQL, Samba or OpenLDAP; t
 test-all: ## every suite, also the slow tests and those on emulated servers: several hours
 	$(MAKE) check test-with-servers
 	QUORATE_ALL=1 QUORATE_GUEST=1 $(MAKE) test SIM_FRESH=30
-	$(MAKE) -j1 race RACE_FLAGS= sim-mutants cover scenarios test-pairs test-states chaos test-ansible test-nfs test-systemd test-newer-qemu test-real-provider test-nvme test-lio test-package test-servers
+	$(MAKE) -j1 race RACE_FLAGS= sim-mutants cover scenarios test-pairs test-states test-slowness chaos test-ansible test-nfs test-systemd test-newer-qemu test-real-provider test-nvme test-lio test-package test-servers
 
 .PHONY: fuzz
 fuzz: deps ## run all fuzzers, for MINUTES=10 together
@@ -194,6 +194,7 @@ bench: lab-deps build ## benchmarks against the alternatives
 	$(GO) build -o $(BIN)/ ./test/bench/consensus
 	$(BIN)/consensus
 	GOGC=400 $(GO) test -run '^$$' -bench Commit -benchtime 2s ./cluster/consensus
+	$(GO) test -run '^$$' -bench . -benchtime 20x ./cluster/internal/history ./cluster/internal/vmcounters
 	$(GO) run ./test/bench/planner
 	$(GO) run ./test/bench/backup
 	$(GO) build -o $(BIN)/bench-restore ./test/bench/restore
@@ -222,6 +223,10 @@ test-ansible: lab-deps ## the Ansible role on the lab: a cluster from an invento
 .PHONY: test-dashboard
 test-dashboard: lab-deps ## the dashboard's queries on a lab with a migration and a failover; PROMETHEUS=its program: 2 minutes
 	QUORATE_PROMETHEUS=$(or $(PROMETHEUS),prometheus) $(GO) test -count=1 -v -timeout 20m ./test/e2e -run TestDashboardOnALab
+
+.PHONY: test-slowness
+test-slowness: lab-deps ## causes of slowness on a lab, and their history after the loss of a node: 7 minutes
+	QUORATE_SLOWNESS=1 $(GO) test -count=1 -v -timeout 30m ./test/e2e -run TestSlownessOnALab
 
 .PHONY: test-systemd
 test-systemd: lab-deps ## units as resources of groups on a real systemd, in a QEMU VM: 5 minutes

@@ -76,6 +76,8 @@ var pure = map[string][]string{
 	"cluster/internal/depend":   {"quorate/cluster/clusterpb", "quorate/resources"},
 	"cluster/internal/evidence": {"quorate/cluster/clusterpb"},
 	"cluster/internal/promise":  {"quorate/cluster", "quorate/cluster/clusterpb", "quorate/cluster/internal/evidence"},
+	"cluster/internal/series":   {"quorate/cluster/clusterpb"},
+	"cluster/internal/slowness": {"quorate/cluster/internal/series"},
 	"cluster/internal/notes":    {"quorate/cluster/clusterpb", "quorate/internal/message/messagepb"},
 }
 
@@ -179,13 +181,13 @@ func TestNoClockInPurePackages(t *testing.T) {
 // before it. noded's package is independent of them.
 var layers = []string{
 	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/sitelink",
-	"cluster/listen", "cluster/internal/record",
+	"cluster/listen", "cluster/internal/record", "cluster/internal/history",
 	"cluster/internal/claim", "cluster/internal/relay", "cluster/backupjob", "cluster/checkpoint", "cluster/internal/fill",
 	"cluster/agent", "cluster/answer",
 	"cluster/internal/tagview", "cluster/internal/announce",
 	"cluster/notifier", "cluster/member", "cluster/internal/signin", "cluster/internal/quota",
 	"cluster/internal/provisioner", "cluster/internal/vmimport", "cluster/internal/relocate", "cluster/internal/checker",
-	"cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys",
+	"cluster/internal/sampler", "cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys",
 	"cluster/seed", "cluster/api", "cluster/node",
 }
 

@@ -24,6 +24,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/allowance"
 	"quorate/cluster/internal/fill"
+	"quorate/cluster/internal/history"
 	"quorate/cluster/internal/quota"
 	"quorate/cluster/internal/record"
 	"quorate/cluster/internal/signin"
@@ -66,6 +67,8 @@ type Config struct {
 	SignIn *signin.Service
 	// Record gets the calls of users.
 	Record *record.Recorder
+	// History returns this node's copy of the history of load, or nil while it is in no cluster.
+	History func() *history.Store
 }
 
 // API implements the services of apipb.
@@ -93,6 +96,9 @@ type API struct {
 func New(conf Config) *API {
 	if conf.Quotas == nil {
 		conf.Quotas = &quota.Keeper{}
+	}
+	if conf.History == nil {
+		conf.History = func() *history.Store { return nil }
 	}
 	if conf.Record == nil {
 		conf.Record = record.NewRecorder("", "") // it joins no cluster, and so writes nothing

@@ -89,6 +89,13 @@ func (c *tagChecker) check(ctx context.Context, request any) error {
 		return c.checkAdd(ctx, r)
 	case *apipb.ExplainRequest:
 		return c.checkVM(ctx, r.Group)
+	case *apipb.HistoryRequest:
+		if r.Node != "" || r.Volume != "" {
+			return needsClusterRole(catalog.HistoryOfHosts.With())
+		}
+		return c.checkHighlyAvailable(ctx, r.Vm)
+	case *apipb.SlownessRequest:
+		return c.checkHighlyAvailable(ctx, r.Vm)
 	case *apipb.ReplicaRequest:
 		return c.checkHighlyAvailable(ctx, r.Machine)
 	case *apipb.EventsRequest:

@@ -43,6 +43,7 @@ type Client struct {
 	Failovers apipbconnect.FailoverServiceClient
 	Notify    apipbconnect.NotificationServiceClient
 	Quotas    apipbconnect.QuotaServiceClient
+	History   apipbconnect.HistoryServiceClient
 	Record    apipbconnect.RecordServiceClient
 	Removals  apipbconnect.RemovalServiceClient
 	Uploads   apipbconnect.UploadServiceClient
@@ -103,6 +104,7 @@ func newClient(rt http.RoundTripper, url string, transports ...*http.Transport) 
 		Failovers: apipbconnect.NewFailoverServiceClient(h, url),
 		Notify:    apipbconnect.NewNotificationServiceClient(h, url),
 		Quotas:    apipbconnect.NewQuotaServiceClient(h, url),
+		History:   apipbconnect.NewHistoryServiceClient(h, url),
 		Record:    apipbconnect.NewRecordServiceClient(h, url),
 		Removals:  apipbconnect.NewRemovalServiceClient(h, url),
 		Uploads:   apipbconnect.NewUploadServiceClient(h, url),

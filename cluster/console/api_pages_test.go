@@ -179,6 +179,8 @@ var pagesOfCalls = map[string]string{
 	"ConfigList":            "/account",
 	"TrustShow":             "/settings",
 	"VmInventory":           "/machines",
+	"History":               "/machine",
+	"Slowness":              "/machine",
 	"VmUsage":               "/machines",
 	"UploadBegin":           "route beginUpload",
 	"UploadWrite":           "route writeUpload",

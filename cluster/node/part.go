@@ -21,6 +21,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/consensus"
 	"quorate/cluster/internal/checker"
+	"quorate/cluster/internal/history"
 	"quorate/cluster/keys"
 	"quorate/cluster/member"
 	"quorate/cluster/membership"
@@ -43,6 +44,8 @@ const guardTicks = 10
 
 // part holds everything that runs while the node is an active member of a cluster.
 type part struct {
+	history *history.Store
+
 	n              *Node
 	id             *trust.Identity
 	log            *zap.Logger
@@ -188,6 +191,7 @@ func (m *part) start(fresh bool) error {
 	m.wg.Go(m.hideSecretsInLog)
 	m.n.record.Join(m.recordMembership())
 	m.wg.Go(func() { m.n.record.Follow(m.ctx, m.recordMembership()) })
+	m.startHistory()
 	m.wg.Go(func() { m.n.quotas.Sweep(m.admin) })
 	m.wg.Go(func() { m.admin.EraseFormerWitnesses(func() bool { return m.leaderStatus().IsLeader }) })
 	m.wg.Go(func() { m.n.signIn.Run(m.admin) })

@@ -213,6 +213,9 @@ func (o Node) IncarnationPath() string { return filepath.Join(o.StateDir, "incar
 // EventsPath has the number of the last event that was written to the log.
 func (o Node) EventsPath() string { return filepath.Join(o.StateDir, "events-logged") }
 
+// HistoryDir holds this node's copy of the history of load, in a directory for each cluster.
+func (o Node) HistoryDir() string { return filepath.Join(o.StateDir, "history") }
+
 // RecordDir holds this node's copy of the record, in a directory for each cluster.
 func (o Node) RecordDir() string { return filepath.Join(o.StateDir, "record") }
 

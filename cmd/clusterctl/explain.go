@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"connectrpc.com/connect"
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -24,8 +23,8 @@ func (n nounExplain) command() *cobra.Command {
 		`Explains events, the current state of an object, and the cluster's decisions. To explain a
 decision, the command runs the cluster's own decision code on the current state.`,
 		"  clusterctl explain event latest\n  clusterctl explain vm vWS08-SQL01\n  clusterctl explain node s1",
-		&cmdExplainVM{n.app}, &cmdExplainGroup{cmdExplainVM(n)}, &cmdExplainVolume{n.app}, &cmdExplainNode{n.app}, &cmdExplainEvent{n.app},
-		&cmdExplainNeeds{n.app})
+		&cmdExplainVM{app: n.app}, &cmdExplainGroup{cmdExplainVM{app: n.app}}, &cmdExplainVolume{n.app}, &cmdExplainNode{n.app},
+		&cmdExplainEvent{n.app}, &cmdExplainNeeds{n.app})
 }
 
 type verdictJSON struct {
@@ -42,35 +41,49 @@ type explainJSON struct {
 	// Problems lists the group's current problems, and Events its latest events.
 	Problems []messageJSON `json:"problems"`
 	Events   []eventJSON   `json:"events"`
+	// Slowness is set for a VM that runs.
+	Slowness *messageJSON `json:"slowness,omitempty"`
 }
 
-type cmdExplainVM struct{ app *app }
+type cmdExplainVM struct {
+	app *app
+	at  string
+}
 
 func (c *cmdExplainVM) command() *cobra.Command {
-	return &cobra.Command{
-		Use: "vm NAME", Short: "Show where a VM would start, and why not on the other nodes", Args: cobra.ExactArgs(1),
+	cmd := &cobra.Command{
+		Use: "vm NAME", Short: "Show why a VM is slow, and where it would start", Args: cobra.ExactArgs(1),
 		Long: `Shows on which node a VM would start now, and why each other node was not chosen. Also shows
 anything that prevents the VM from starting, and its failovers, failback, rules, problems and
-latest events.`,
-		Example:           "  clusterctl explain vm vWS08-SQL01",
+latest events. For a running VM it names what the last minute's measurements show to slow it down.`,
+		Example:           "  clusterctl explain vm vWS08-SQL01\n  clusterctl explain vm vWS08-SQL01 --at \"2026-12-22 09:45\"",
 		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
+	cmd.Flags().StringVar(&c.at, "at", "", "show only why the VM was slow at this `time`: 2h ago, 17:30 or \"2026-12-24 17:30\"")
+	complete(cmd, "at", cobra.NoFileCompletions)
+	return cmd
 }
 
 // cmdExplainGroup is the variant of cmdExplainVM for a resource group.
 type cmdExplainGroup struct{ cmdExplainVM }
 
 func (c *cmdExplainGroup) command() *cobra.Command {
-	cmd := c.cmdExplainVM.command()
-	cmd.Use, cmd.Short = "group NAME", "Show where a group would start, and why not on the other nodes"
-	cmd.Long = strings.ReplaceAll(cmd.Long, "VM", "group")
-	cmd.Example = "  clusterctl explain group shop"
-	cmd.ValidArgsFunction = firstArgOnly(c.app.names(groupNames))
-	return cmd
+	return &cobra.Command{
+		Use: "group NAME", Short: "Show where a group would start, and why not on the other nodes", Args: cobra.ExactArgs(1),
+		Long: `Shows on which node a group would start now, and why each other node was not chosen. Also shows
+anything that prevents the group from starting, and its failovers, failback, rules, problems and
+latest events.`,
+		Example:           "  clusterctl explain group shop",
+		ValidArgsFunction: firstArgOnly(c.app.names(groupNames)),
+		RunE:              c.app.once(c.run),
+	}
 }
 
 func (c *cmdExplainVM) run(ctx context.Context, cl *client.Client, args []string) error {
+	if c.at != "" {
+		return c.explainPast(ctx, cl, args[0])
+	}
 	res, err := cl.Cluster.Explain(ctx, connect.NewRequest(&apipb.ExplainRequest{Group: args[0]}))
 	if err != nil {
 		return err
@@ -84,12 +97,23 @@ func (c *cmdExplainVM) run(ctx context.Context, cl *client.Client, args []string
 	if err != nil {
 		return err
 	}
+	slowness := c.app.slownessNow(ctx, cl, e.Group)
 	if c.app.asJSON() {
-		return c.app.printJSON(explainJSON{message(e.Group), e.Best, e.Why, each(e.Nodes, func(v *apipb.NodeVerdict) verdictJSON {
-			return verdictJSON{v.GetNode(), v.GetWhy()}
-		}), orEmpty(e.Notes), each(problems, message), each(latest, func(e *apipb.Event) eventJSON { return newEventJSON(e, c.app.zone) })})
+		out := explainJSON{
+			Group: message(e.Group), Best: e.Best, Why: e.Why, Notes: orEmpty(e.Notes), Problems: each(problems, message),
+			Nodes:  each(e.Nodes, func(v *apipb.NodeVerdict) verdictJSON { return verdictJSON{v.GetNode(), v.GetWhy()} }),
+			Events: each(latest, func(e *apipb.Event) eventJSON { return newEventJSON(e, c.app.zone) }),
+		}
+		if slowness != nil {
+			out.Slowness = new(message(slowness))
+		}
+		return c.app.printJSON(out)
 	}
 	c.app.printDecision(e)
+	if slowness != nil {
+		c.app.printf("\n")
+		c.app.printSlowness(slowness)
+	}
 	if len(problems) > 0 {
 		c.app.printProblems(problems)
 	}

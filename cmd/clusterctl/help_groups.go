@@ -13,7 +13,7 @@ type helpGroup struct{ title, commands string }
 // helpGroups sorts the long lists of commands by task. The keys are command paths.
 var helpGroups = map[string][]helpGroup{
 	"clusterctl": {
-		{"See what happens", "status health events record explain task failover plan log"},
+		{"See what happens", "status health events record load explain task failover plan log"},
 		{"Run VMs and services", "vm media checkpoint group resource"},
 		{"Move and place VMs", "live-migrate quick-migrate migration placement rule balance quota"},
 		{"Protect data", "backup replica trash"},

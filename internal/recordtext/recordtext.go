@@ -63,7 +63,7 @@ func (w *Writer) Write(e *apipb.RecordEntry) error {
 		idOf(e),
 	}
 	for i, text := range cells {
-		cells[i] = cell(text)
+		cells[i] = Cell(text)
 	}
 	return w.csv.Write(cells)
 }
@@ -116,9 +116,9 @@ func EscapeControls(text string) string {
 // formulaStarts are the characters that begin a formula, with their full-width forms (OWASP, "CSV Injection").
 const formulaStarts = "=+-@＝＋－＠"
 
-// cell puts an apostrophe before what would be a formula. It also does so after a semicolon, at which Excel splits lines in many
+// Cell puts an apostrophe before what would be a formula. It also does so after a semicolon, at which Excel splits lines in many
 // countries, whatever the quotes around commas say.
-func cell(text string) string {
+func Cell(text string) string {
 	var out strings.Builder
 	atStart := true
 	for _, r := range EscapeControls(text) {

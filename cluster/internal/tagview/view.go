@@ -120,6 +120,8 @@ func (v *View) Shows(msg proto.Message) bool {
 		return v.Sees(m.Name)
 	case *apipb.RuleInfo:
 		return slices.ContainsFunc(m.Groups, v.Sees)
+	case *apipb.VolumeUser:
+		return v.Sees(m.Vm)
 	case *apipb.MediumInfo:
 		return m.Kind == "iso" // a disk image may be the disk of any VM
 	}

@@ -43,6 +43,8 @@ const (
 	RemovalServiceName = "quorate.api.v1.RemovalService"
 	// HealthServiceName is the fully-qualified name of the HealthService service.
 	HealthServiceName = "quorate.api.v1.HealthService"
+	// HistoryServiceName is the fully-qualified name of the HistoryService service.
+	HistoryServiceName = "quorate.api.v1.HistoryService"
 	// RecordServiceName is the fully-qualified name of the RecordService service.
 	RecordServiceName = "quorate.api.v1.RecordService"
 	// FailoverServiceName is the fully-qualified name of the FailoverService service.
@@ -655,6 +657,16 @@ const (
 	// HealthServiceProblemUnacknowledgeProcedure is the fully-qualified name of the HealthService's
 	// ProblemUnacknowledge RPC.
 	HealthServiceProblemUnacknowledgeProcedure = "/quorate.api.v1.HealthService/ProblemUnacknowledge"
+	// HistoryServiceHistoryProcedure is the fully-qualified name of the HistoryService's History RPC.
+	HistoryServiceHistoryProcedure = "/quorate.api.v1.HistoryService/History"
+	// HistoryServiceSlownessProcedure is the fully-qualified name of the HistoryService's Slowness RPC.
+	HistoryServiceSlownessProcedure = "/quorate.api.v1.HistoryService/Slowness"
+	// HistoryServiceHistoryListProcedure is the fully-qualified name of the HistoryService's
+	// HistoryList RPC.
+	HistoryServiceHistoryListProcedure = "/quorate.api.v1.HistoryService/HistoryList"
+	// HistoryServiceHistoryFetchProcedure is the fully-qualified name of the HistoryService's
+	// HistoryFetch RPC.
+	HistoryServiceHistoryFetchProcedure = "/quorate.api.v1.HistoryService/HistoryFetch"
 	// RecordServiceRecordSearchProcedure is the fully-qualified name of the RecordService's
 	// RecordSearch RPC.
 	RecordServiceRecordSearchProcedure = "/quorate.api.v1.RecordService/RecordSearch"
@@ -7391,6 +7403,162 @@ func (UnimplementedHealthServiceHandler) ProblemAcknowledge(context.Context, *co
 
 func (UnimplementedHealthServiceHandler) ProblemUnacknowledge(context.Context, *connect.Request[apipb.ProblemUnacknowledgeRequest]) (*connect.Response[apipb.ProblemUnacknowledgeResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.HealthService.ProblemUnacknowledge is not implemented"))
+}
+
+// HistoryServiceClient is a client for the quorate.api.v1.HistoryService service.
+type HistoryServiceClient interface {
+	// History returns the load of one VM, node or volume in a range of time. A user by tag gets only that of the own VMs.
+	History(context.Context, *connect.Request[apipb.HistoryRequest]) (*connect.Response[apipb.HistoryResponse], error)
+	// Slowness names what slows a VM down, now or at a past time.
+	Slowness(context.Context, *connect.Request[apipb.SlownessRequest]) (*connect.Response[apipb.SlownessResponse], error)
+	// HistoryList describes the frames of the segments in which another node's copy differs.
+	HistoryList(context.Context, *connect.Request[apipb.HistoryListRequest]) (*connect.Response[apipb.HistoryFrames], error)
+	// HistoryFetch returns frames to another node.
+	HistoryFetch(context.Context, *connect.Request[apipb.HistoryFrames]) (*connect.Response[apipb.HistoryFrames], error)
+}
+
+// NewHistoryServiceClient constructs a client for the quorate.api.v1.HistoryService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewHistoryServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) HistoryServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	historyServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("HistoryService").Methods()
+	return &historyServiceClient{
+		history: connect.NewClient[apipb.HistoryRequest, apipb.HistoryResponse](
+			httpClient,
+			baseURL+HistoryServiceHistoryProcedure,
+			connect.WithSchema(historyServiceMethods.ByName("History")),
+			connect.WithClientOptions(opts...),
+		),
+		slowness: connect.NewClient[apipb.SlownessRequest, apipb.SlownessResponse](
+			httpClient,
+			baseURL+HistoryServiceSlownessProcedure,
+			connect.WithSchema(historyServiceMethods.ByName("Slowness")),
+			connect.WithClientOptions(opts...),
+		),
+		historyList: connect.NewClient[apipb.HistoryListRequest, apipb.HistoryFrames](
+			httpClient,
+			baseURL+HistoryServiceHistoryListProcedure,
+			connect.WithSchema(historyServiceMethods.ByName("HistoryList")),
+			connect.WithClientOptions(opts...),
+		),
+		historyFetch: connect.NewClient[apipb.HistoryFrames, apipb.HistoryFrames](
+			httpClient,
+			baseURL+HistoryServiceHistoryFetchProcedure,
+			connect.WithSchema(historyServiceMethods.ByName("HistoryFetch")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// historyServiceClient implements HistoryServiceClient.
+type historyServiceClient struct {
+	history      *connect.Client[apipb.HistoryRequest, apipb.HistoryResponse]
+	slowness     *connect.Client[apipb.SlownessRequest, apipb.SlownessResponse]
+	historyList  *connect.Client[apipb.HistoryListRequest, apipb.HistoryFrames]
+	historyFetch *connect.Client[apipb.HistoryFrames, apipb.HistoryFrames]
+}
+
+// History calls quorate.api.v1.HistoryService.History.
+func (c *historyServiceClient) History(ctx context.Context, req *connect.Request[apipb.HistoryRequest]) (*connect.Response[apipb.HistoryResponse], error) {
+	return c.history.CallUnary(ctx, req)
+}
+
+// Slowness calls quorate.api.v1.HistoryService.Slowness.
+func (c *historyServiceClient) Slowness(ctx context.Context, req *connect.Request[apipb.SlownessRequest]) (*connect.Response[apipb.SlownessResponse], error) {
+	return c.slowness.CallUnary(ctx, req)
+}
+
+// HistoryList calls quorate.api.v1.HistoryService.HistoryList.
+func (c *historyServiceClient) HistoryList(ctx context.Context, req *connect.Request[apipb.HistoryListRequest]) (*connect.Response[apipb.HistoryFrames], error) {
+	return c.historyList.CallUnary(ctx, req)
+}
+
+// HistoryFetch calls quorate.api.v1.HistoryService.HistoryFetch.
+func (c *historyServiceClient) HistoryFetch(ctx context.Context, req *connect.Request[apipb.HistoryFrames]) (*connect.Response[apipb.HistoryFrames], error) {
+	return c.historyFetch.CallUnary(ctx, req)
+}
+
+// HistoryServiceHandler is an implementation of the quorate.api.v1.HistoryService service.
+type HistoryServiceHandler interface {
+	// History returns the load of one VM, node or volume in a range of time. A user by tag gets only that of the own VMs.
+	History(context.Context, *connect.Request[apipb.HistoryRequest]) (*connect.Response[apipb.HistoryResponse], error)
+	// Slowness names what slows a VM down, now or at a past time.
+	Slowness(context.Context, *connect.Request[apipb.SlownessRequest]) (*connect.Response[apipb.SlownessResponse], error)
+	// HistoryList describes the frames of the segments in which another node's copy differs.
+	HistoryList(context.Context, *connect.Request[apipb.HistoryListRequest]) (*connect.Response[apipb.HistoryFrames], error)
+	// HistoryFetch returns frames to another node.
+	HistoryFetch(context.Context, *connect.Request[apipb.HistoryFrames]) (*connect.Response[apipb.HistoryFrames], error)
+}
+
+// NewHistoryServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewHistoryServiceHandler(svc HistoryServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	historyServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("HistoryService").Methods()
+	historyServiceHistoryHandler := connect.NewUnaryHandler(
+		HistoryServiceHistoryProcedure,
+		svc.History,
+		connect.WithSchema(historyServiceMethods.ByName("History")),
+		connect.WithHandlerOptions(opts...),
+	)
+	historyServiceSlownessHandler := connect.NewUnaryHandler(
+		HistoryServiceSlownessProcedure,
+		svc.Slowness,
+		connect.WithSchema(historyServiceMethods.ByName("Slowness")),
+		connect.WithHandlerOptions(opts...),
+	)
+	historyServiceHistoryListHandler := connect.NewUnaryHandler(
+		HistoryServiceHistoryListProcedure,
+		svc.HistoryList,
+		connect.WithSchema(historyServiceMethods.ByName("HistoryList")),
+		connect.WithHandlerOptions(opts...),
+	)
+	historyServiceHistoryFetchHandler := connect.NewUnaryHandler(
+		HistoryServiceHistoryFetchProcedure,
+		svc.HistoryFetch,
+		connect.WithSchema(historyServiceMethods.ByName("HistoryFetch")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/quorate.api.v1.HistoryService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case HistoryServiceHistoryProcedure:
+			historyServiceHistoryHandler.ServeHTTP(w, r)
+		case HistoryServiceSlownessProcedure:
+			historyServiceSlownessHandler.ServeHTTP(w, r)
+		case HistoryServiceHistoryListProcedure:
+			historyServiceHistoryListHandler.ServeHTTP(w, r)
+		case HistoryServiceHistoryFetchProcedure:
+			historyServiceHistoryFetchHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedHistoryServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedHistoryServiceHandler struct{}
+
+func (UnimplementedHistoryServiceHandler) History(context.Context, *connect.Request[apipb.HistoryRequest]) (*connect.Response[apipb.HistoryResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.HistoryService.History is not implemented"))
+}
+
+func (UnimplementedHistoryServiceHandler) Slowness(context.Context, *connect.Request[apipb.SlownessRequest]) (*connect.Response[apipb.SlownessResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.HistoryService.Slowness is not implemented"))
+}
+
+func (UnimplementedHistoryServiceHandler) HistoryList(context.Context, *connect.Request[apipb.HistoryListRequest]) (*connect.Response[apipb.HistoryFrames], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.HistoryService.HistoryList is not implemented"))
+}
+
+func (UnimplementedHistoryServiceHandler) HistoryFetch(context.Context, *connect.Request[apipb.HistoryFrames]) (*connect.Response[apipb.HistoryFrames], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.HistoryService.HistoryFetch is not implemented"))
 }
 
 // RecordServiceClient is a client for the quorate.api.v1.RecordService service.
