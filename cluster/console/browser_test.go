@@ -13,8 +13,6 @@ import (
 
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/console/internal/pages/nodes"
-	"quorate/cluster/console/internal/pages/vms"
 	"quorate/cluster/console/internal/ui"
 	"quorate/internal/testkit/skip"
 	chromium "quorate/test/browser"
@@ -51,7 +49,6 @@ func TestPagesAreAccessible(t *testing.T) {
 		})
 	})
 	c, s := serve(t, f)
-	recordADay(t, c)
 	b := signedIn(t, c, s)
 	paths := []string{"/signin", "/machine?name=vWS08-EX01", "/node?name=nobody", "/event?id=3"}
 	for path := range c.server.Views {
@@ -105,7 +102,7 @@ func TestKeyboardAndUpdates(t *testing.T) {
 	b.Keys("vm-0612")
 	b.Sees("1 of 4007 VMs")
 	b.Until("stay in the search",
-		`document.activeElement.value === "vm-0612" && location.search.includes("vm-0612") && document.title.startsWith("1 of 4007")`)
+		`document.activeElement.value === "vm-0612" && location.search.includes("vm-0612") && document.title.includes("· 1 of 4007")`)
 	tabTo := func(text string) {
 		t.Helper()
 		for range 30 {
@@ -144,7 +141,6 @@ func TestPictures(t *testing.T) {
 		skip.OnRequest(t, "SHOTS names the folder for them")
 	}
 	c, s := serve(t, &fake{plain: true})
-	recordADay(t, c)
 	b := signedIn(t, c, s)
 	_, large := serve(t, &fake{plain: true, large: 62})
 	shots := func(prefix, at string, paths ...string) {
@@ -218,17 +214,4 @@ func TestPicturesOfTrouble(t *testing.T) {
 	s.CloseClientConnections()
 	b.Sees("The connection is lost")
 	b.Shots("trouble-connection")
-}
-
-// recordADay fills a console with one day of metrics.
-func recordADay(t *testing.T, c *Console) {
-	f, now := c.Cluster.(*fake), time.Now()
-	for ago := 24 * 60; ago >= 0; ago-- {
-		if now.Unix()/60%10 != int64(ago%10) && ago > 60 { // the chart of the day has a sample every ten minutes
-			continue
-		}
-		f.minute.Store(int64(ago))
-		vms.Section.Sample(t.Context(), c.server, now.Add(-time.Duration(ago)*time.Minute))
-		nodes.Section.Sample(t.Context(), c.server, now.Add(-time.Duration(ago)*time.Minute))
-	}
 }

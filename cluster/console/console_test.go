@@ -75,7 +75,6 @@ func TestServe(t *testing.T) {
 		skip.OnRequest(t, "-serve says where")
 	}
 	c, s := serve(t, &fake{large: *large, plain: true})
-	recordADay(t, c)
 	anna := &http.Cookie{Name: cookie, Value: sign(secret, session{User: "anna", Ends: time.Now().Add(time.Hour).Unix()})}
 	signedIn := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.AddCookie(anna)

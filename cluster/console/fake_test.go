@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
 	"slices"
 	"sync"
@@ -42,7 +41,6 @@ type fake struct {
 	// other is the console of another node, which may have made a code.
 	other     *Console
 	statuses  atomic.Int64 // number of Status calls
-	minute    atomic.Int64 // varies the load that is reported
 	busy      atomic.Bool  // another operation blocks a restore
 	plain     bool         // no harmful texts and no faults
 	hasTasks  atomic.Bool  // operations are in progress, so every page has the task bar
@@ -72,6 +70,7 @@ func (f *fake) Services() http.Handler {
 	fixed := connect.WithOptions(logged, connect.WithInterceptors(connect.UnaryInterceptorFunc(f.recordAndRespond)))
 	m.Handle(apipbconnect.NewClusterServiceHandler(f, fixed))
 	m.Handle(apipbconnect.NewHealthServiceHandler(apipbconnect.UnimplementedHealthServiceHandler{}, fixed))
+	m.Handle(apipbconnect.NewHistoryServiceHandler(fakeHistory{f: f}, fixed))
 	m.Handle(apipbconnect.NewRecordServiceHandler(fakeRecord{}, fixed))
 	m.Handle(apipbconnect.NewRemovalServiceHandler(fakeRemovals{}, fixed))
 	m.Handle(apipbconnect.NewFailoverServiceHandler(apipbconnect.UnimplementedFailoverServiceHandler{}, fixed))
@@ -351,7 +350,7 @@ func (f *fake) BalanceShow(context.Context, *connect.Request[apipb.BalanceShowRe
 		Nodes: []*apipb.NodeLoad{
 			{
 				Node: "WS08R2-S1", Known: true, Cpus: 16, MemoryMib: 24 << 10, Loaded: 500, Load: &apipb.LoadResponse{
-					Used:     &apipb.Use{CpuMilli: f.wave(40, 4000), MemoryMib: 12 << 10},
+					Used:     &apipb.Use{CpuMilli: 4000, MemoryMib: 12 << 10},
 					Machines: map[string]*apipb.Use{"vWS08-SQL01": {CpuMilli: 700, MemoryMib: 2 << 10}},
 				},
 			},
@@ -393,10 +392,4 @@ func (*fake) RoleOf(name string, _ []byte) (access.Role, error) {
 		return access.Reader, nil
 	}
 	return access.Stranger, errors.New(name + " has been revoked")
-}
-
-// wave returns a load that is mean at minute 0, and swings around that.
-func (f *fake) wave(period, mean float64) int64 {
-	minute := float64(f.minute.Load())
-	return int64(mean * (1 + .4*math.Sin(minute/period) + .2*math.Sin(minute*1.7)))
 }

@@ -130,9 +130,9 @@ func (f *fake) VmUsage(
 	res := &apipb.VmUsageResponse{}
 	for i, g := range s.Msg.Groups {
 		res.Machines = append(res.Machines, &apipb.VmUsageInfo{
-			Name: g.Name, Use: &apipb.Use{CpuMilli: f.wave(7, float64((700+i*400)%2000)), MemoryMib: int64(g.MemoryMib) + 300},
+			Name: g.Name, Use: &apipb.Use{CpuMilli: int64((700 + i*400) % 2000), MemoryMib: int64(g.MemoryMib) + 300},
 			Traffic: &apipb.VmTraffic{
-				DiskRead: f.wave(5, 12<<20), DiskWritten: f.wave(9, 3<<20), Received: f.wave(4, 640<<10), Sent: f.wave(11, 2<<20),
+				DiskRead: 12 << 20, DiskWritten: 3 << 20, Received: 640 << 10, Sent: 2 << 20,
 			},
 		})
 	}

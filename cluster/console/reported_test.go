@@ -65,6 +65,9 @@ func exampleOf(e *message.Entry, name string) message.Text {
 
 func isEvent(e *message.Entry) bool { return e.Kind != "" && e.Means == "" }
 
+// measurements matches the parts of a page that change with the time.
+var measurements = regexp.MustCompile(`(?s)<section class="part (load-card|why).*?</section>`)
+
 func TestRussianPagesDoNotDependOnEnglishSentences(t *testing.T) {
 	skip.IfShort(t)
 	t.Parallel()
@@ -98,7 +101,7 @@ func TestRussianPagesDoNotDependOnEnglishSentences(t *testing.T) {
 			if status != http.StatusOK {
 				t.Fatalf("%s has status %d:\n%s", path, status, page)
 			}
-			pages = append(pages, page)
+			pages = append(pages, measurements.ReplaceAllString(page, ""))
 		}
 		return pages
 	}

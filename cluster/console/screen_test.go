@@ -177,7 +177,7 @@ func TestPageSaysWhyThereIsNoScreen(t *testing.T) {
 	for path, command := range map[string]string{"/screen": "clusterctl vm vnc vWS08-SQL01", "/serial": "clusterctl vm console vWS08-SQL01"} {
 		address := s.URL + path + "?name=vWS08-SQL01"
 		if _, text := read(t, browser(t, c, s, "rita"), address); !strings.Contains(text, "that needs the role operator") ||
-			strings.Contains(text, `type="module"`) {
+			strings.Contains(text, "/static"+path+".js") {
 			t.Errorf("%s for a reader: want a note about the operator role and no script, got:\n%s", path, text)
 		}
 		c.server.Files = fstest.MapFS{}
@@ -189,7 +189,7 @@ func TestPageSaysWhyThereIsNoScreen(t *testing.T) {
 		if want := `data-url="` + path + `/data?name=%3cimg%20src%3dx`; !strings.Contains(strange, want) {
 			t.Errorf("%s: %s is not in\n%s", path, want, strange)
 		}
-		if !strings.Contains(text, "<code>"+command+"</code>") || strings.Contains(text, `type="module"`) {
+		if !strings.Contains(text, "<code>"+command+"</code>") || strings.Contains(text, "/static"+path+".js") {
 			t.Errorf("%s without the libraries: want the command %q and no script, got:\n%s", path, command, text)
 		}
 	}

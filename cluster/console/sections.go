@@ -6,6 +6,7 @@ import (
 	"quorate/cluster/console/internal/pages/backups"
 	"quorate/cluster/console/internal/pages/configuration"
 	"quorate/cluster/console/internal/pages/events"
+	"quorate/cluster/console/internal/pages/load"
 	"quorate/cluster/console/internal/pages/maintenance"
 	"quorate/cluster/console/internal/pages/media"
 	"quorate/cluster/console/internal/pages/migrations"
@@ -34,7 +35,7 @@ func (c *Console) sections() []ui.Section {
 		own, summary.Section, vms.Section, media.Section, placement.Section, migrations.Section, trash.Section, services.Section, nodes.Section,
 		storage.Section,
 		networks.Section, backups.Section, replicas.Section, events.Section, tasks.Section, configuration.Section, maintenance.Section,
-		users.Section, record.Section,
+		users.Section, record.Section, load.Section,
 	}
 }
 

@@ -99,7 +99,7 @@ func (c *Console) signin(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c.beginSession(w, r, secret, session{User: p.Name, Certificate: p.Certificate})
-	http.Redirect(w, r, "/", http.StatusSeeOther)
+	http.Redirect(w, r, c.server.TakeDestination(w, r), http.StatusSeeOther)
 }
 
 // redeemCode returns the user of a code that this or another node issued.

@@ -73,7 +73,7 @@ func (c *Console) signinWithPassword(w http.ResponseWriter, r *http.Request, sec
 			c.showSignin(w, r, signinView{Factor: &credentialView{RecoveryCodes: res.RecoveryCodes}}, nil)
 			return
 		}
-		http.Redirect(w, r, "/", http.StatusSeeOther)
+		http.Redirect(w, r, c.server.TakeDestination(w, r), http.StatusSeeOther)
 	case attempt.Stamp != nil && !errors.Is(err, signin.ErrWrong):
 		c.askSecondFactor(w, r, secret, t, err) // an attempt does not extend the life of the ticket
 	case err == nil:

@@ -85,6 +85,6 @@ func (c *Console) returnFromProvider(w http.ResponseWriter, r *http.Request) {
 	c.beginSession(w, r, secret, session{User: res.User, Certificate: res.Stamp})
 	// A redirect would still be part of the provider's navigation, in which browsers omit the session's
 	// SameSite=Strict cookie.
-	w.Header().Set("Refresh", "0; url=/")
+	w.Header().Set("Refresh", "0; url="+c.server.TakeDestination(w, r))
 	c.showSignin(w, r, signinView{Done: true}, nil)
 }

@@ -125,7 +125,6 @@ func TestVMPagesAreAccessible(t *testing.T) {
 		t.Skip("axe-core is not here; `make check` installs it")
 	}
 	c, s := serve(t, annotatedFake(&fake{plain: true}))
-	recordADay(t, c)
 	b := signedIn(t, c, s)
 	for name, path := range vmPictures {
 		b.Open(s.URL + path)

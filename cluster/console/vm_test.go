@@ -26,9 +26,9 @@ func annotatedFake(f *fake) *fake {
 func TestVMPageShowsWhatMatters(t *testing.T) {
 	c, s := serve(t, annotatedFake(&fake{}))
 	b, at := browser(t, c, s, "anna"), s.URL+"/machine?name=vWS08-SQL01"
-	pageWith(t, b, at, "read 12\u00a0MiB/s")
+	pageWith(t, b, at, "Disk latency")
 	pageWith(t, b, s.URL+"/machine?name=vWS08-DC01", "Latest backup")
-	has(t, b, at, "/machine/screenshot?name=vWS08-SQL01", "10.0.0.12", "35 %", "sent 2 MiB/s", "/machines?tag=finance", "debian.iso",
+	has(t, b, at, "/machine/screenshot?name=vWS08-SQL01", "10.0.0.12", "sending", "/machines?tag=finance", "debian.iso",
 		"Memory: 4 GiB → 8 GiB", "it has the most free memory", "!it runs there", "!memory_mib", "!"+harmful)
 	has(t, b, at+"&tab=settings", "at its next start: 8 GiB", "at most 500 IOPS", "VLAN 20", "2 in 6 h, 0 used", "do=vm-disk-grow")
 	has(t, b, at+"&tab=history&log=1", "OK Started\n", "is online on WS08R2-S1", "!"+harmful)

@@ -279,7 +279,7 @@ func (c webConsole) powerCut() {
 	b.Press(s.Other(owner))
 	b.Sees(s.Other(owner) + " is up.")
 	if os.Getenv("SHOTS") != "" { // the screenshots take up to two minutes
-		b.Sees("Last hour")
+		b.Sees("Disk latency")
 		b.Shots("node-load")
 	}
 

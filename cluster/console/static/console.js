@@ -75,6 +75,10 @@ function move(change) {
 const language = document.documentElement.lang === "en" ? "en-GB" : document.documentElement.lang
 const timeOnly = new Intl.DateTimeFormat(language, { timeStyle: "medium" })
 const withDay = new Intl.DateTimeFormat(language, { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit" })
+const axisFormats = {
+  time: new Intl.DateTimeFormat(language, { timeStyle: "short" }),
+  date: new Intl.DateTimeFormat(language, { day: "numeric", month: "short" }),
+}
 
 /**
  * localize shows times in the time zone of the user, with the date unless it is today.
@@ -85,6 +89,9 @@ function localize(within) {
   for (const e of within.querySelectorAll("time")) {
     const at = new Date(e.dateTime)
     e.textContent = (at.toDateString() === today ? timeOnly : withDay).format(at)
+  }
+  for (const e of within.querySelectorAll("text[data-at]")) {
+    e.textContent = axisFormats[e.getAttribute("data-style") === "date" ? "date" : "time"].format(Number(e.getAttribute("data-at")))
   }
 }
 
@@ -105,18 +112,65 @@ function update(main, html) {
   document.title = document.title.replace(before, headline)
 }
 
+/** The verdict with which the title of the tab begins. */
+let titleVerdict = document.querySelector("#badge strong")?.textContent ?? ""
+
 /**
- * followTasks keeps the bar with the tasks in progress up to date.
+ * showConnection replaces the cluster's verdict, in the header and the title, while it is not known.
+ * @param {boolean} lost
+ */
+function showConnection(lost) {
+  document.body.classList.toggle("is-lost", lost)
+  const verdict = document.querySelector(lost ? ".when-lost strong" : "#badge strong")?.textContent ?? ""
+  if (verdict === titleVerdict) return
+  document.title = verdict + document.title.slice(titleVerdict.length)
+  titleVerdict = verdict
+}
+
+/**
+ * followFrame keeps the verdict, the flags of the navigation, and the bar with the tasks in progress up to date.
  * @param {EventSource} updates
  */
-function followTasks(updates) {
-  const bar = document.getElementById("task-bar")
-  if (!bar) return
+function followFrame(updates) {
+  updates.addEventListener("frame", ({ data }) => {
+    const parts = document.createElement("div")
+    parts.innerHTML = JSON.parse(data)
+    for (const next of [...parts.children]) {
+      const is = document.getElementById(next.id)
+      if (is) patch(is, next)
+    }
+    showConnection(false)
+  })
   updates.addEventListener("tasks", ({ data }) => {
+    const bar = document.getElementById("task-bar")
+    if (!bar) return
     const next = /** @type {Element} */ (bar.cloneNode())
     next.innerHTML = JSON.parse(data)
     patch(bar, next)
   })
+}
+
+/** The server sends a heartbeat once a second. A server that lost its power closes no connection. */
+const patience = 4000
+
+/** followFrameOnly is for the pages on which the user types. */
+function followFrameOnly() {
+  let seen = 0
+  /** @type {EventSource | undefined} */
+  let updates
+  const connect = () => {
+    updates?.close()
+    seen = Date.now()
+    updates = new EventSource("/live")
+    updates.addEventListener("same", () => { seen = Date.now() })
+    followFrame(updates)
+  }
+  connect()
+  setInterval(() => {
+    if (Date.now() - seen <= patience) return
+    showConnection(true)
+    connect()
+  }, 1000)
 }
 
 /**
@@ -132,6 +186,7 @@ function follow(main, said) {
     if (lost) said.textContent = ""
     lost = false
     said.classList.remove("is-lost")
+    showConnection(false)
     seen = Date.now()
   }
   // A user with too many live pages gets the status 429 and a text that says so.
@@ -145,30 +200,29 @@ function follow(main, said) {
     }
     stop.abort()
   }
-  // The server sends a heartbeat once a second.
   const connect = () => {
     updates?.close()
     asked = Date.now()
     updates = new EventSource("/live?page=" + encodeURIComponent(page))
     updates.addEventListener("same", here)
-    followTasks(updates)
+    followFrame(updates)
     updates.onmessage = message => { update(main, JSON.parse(message.data)); here() }
     // An EventSource does not report why it was refused. If the session has expired, any page redirects to the sign-in.
     updates.onerror = () => {
       if (updates?.readyState !== EventSource.CLOSED) return
-      fetch("/account", { method: "HEAD" }).then(r => { if (r.url.endsWith("/signin")) location.assign(r.url) }, () => {})
+      fetch("/account", { method: "HEAD" }).then(r => { if (r.url.endsWith("/signin")) location.reload() }, () => {})
       explainRefusal().catch(() => {})
     }
   }
   connect()
 
-  // A server that lost its power closes no connection. Another node may have taken over its address by now.
-  const patience = 4000
+  // Another node may have taken over the address by now.
   setInterval(() => {
     if (updates?.readyState !== EventSource.CLOSED && Date.now() - Math.max(seen, asked) <= patience) return
     if (!lost) said.textContent = (main.getAttribute("data-lost") ?? "%s").replace("%s", timeOnly.format(seen))
     lost = true
     said.classList.add("is-lost")
+    showConnection(true)
     if (Date.now() - asked >= patience) connect()
   }, 1000)
   // A request to a node that is down would end on the browser's error page.
@@ -191,7 +245,7 @@ function follow(main, said) {
 localize(document.body)
 const main = document.querySelector("main[data-page]"), said = document.querySelector(".said")
 if (main && said) follow(main, said)
-else if (document.getElementById("task-bar")) followTasks(new EventSource("/live"))
+else if (document.getElementById("task-bar")) followFrameOnly()
 
 // Typing and clicking keep a session from its idle timeout, also where they cause no request, as on the screen of a VM.
 const activityPauseMs = 30000

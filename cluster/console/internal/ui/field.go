@@ -36,8 +36,8 @@ type Field struct {
 	IsSubject bool
 	// Flag is the flag of clusterctl that the field stands for, without its dashes, if that is not its Name.
 	Flag string
-	// Refused marks the field that the form's error is about.
-	Refused bool
+	// Fault is what is wrong with the value that the user gave.
+	Fault string
 }
 
 // Selected reports whether an option is selected.

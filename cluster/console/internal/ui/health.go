@@ -10,7 +10,7 @@ import (
 
 // Health is the banner at the top of a page: the current status and the recommended actions.
 type Health struct {
-	Sign  string // well, busy, risk or bad
+	Sign  string // well, busy, risk or bad; or an icon, if the title is no verdict
 	Title string
 	Texts []string
 	Acts  []Button

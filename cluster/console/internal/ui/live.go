@@ -3,6 +3,7 @@ package ui
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -23,8 +24,8 @@ var liveLimit = allowance.Limit{Kind: "live pages", PerUser: 32}
 
 var errOwnPages = i18n.Fault("you have %d live pages open on this node, the limit for a user: close some of them", liveLimit.PerUser)
 
-// updates sends the content of a page, and its task bar, whenever they have changed (WHATWG HTML, "Server-sent events").
-// A page on which the user types names no page, and gets only the task bar.
+// updates sends the content of a page, its frame and its task bar, whenever they have changed (WHATWG HTML, "Server-sent events").
+// A page on which the user types names no page, and gets only the frame and the task bar.
 func (s *Server) updates(w http.ResponseWriter, r *http.Request, u User) {
 	at, err := url.Parse(r.URL.Query().Get("page"))
 	if err != nil {
@@ -94,10 +95,9 @@ func (s *Server) follow(ctx context.Context, r *http.Request, u User, at *url.UR
 		if now, err := s.Authenticate(r); err != nil || now.rightsKey() != u.rightsKey() {
 			return
 		}
-		if at.Path != "" {
-			if text, err := s.content(r, u, at); !send("", text, err) {
-				return
-			}
+		parts, err := s.content(r, u, at)
+		if at.Path != "" && !send("", parts.main, err) || !send("event: frame\n", parts.frame, err) {
+			return
 		}
 		p := Page{Lang: i18n.LanguageOf(r), User: u, Path: at.String(), Server: s}
 		p.Tasks = s.taskBar(p)
@@ -135,13 +135,16 @@ func (c *contents) forget() {
 type content struct {
 	mu   sync.Mutex // held while the page is rendered
 	at   time.Time
-	text string
+	text liveParts
 	err  error
 }
 
+// liveParts are the parts of a page that follow the cluster.
+type liveParts struct{ main, frame string }
+
 // content renders the dynamic part of a page. All users with the same rights share it, except for the pages
 // that show the user's own jobs or account.
-func (s *Server) content(r *http.Request, u User, at *url.URL) (string, error) {
+func (s *Server) content(r *http.Request, u User, at *url.URL) (liveParts, error) {
 	lang, now := i18n.LanguageOf(r), time.Now()
 	key := u.rightsKey() + lang + " " + at.RequestURI()
 	if s.Views[patternOf(at.Path)].Personal {
@@ -181,16 +184,18 @@ func (s *Server) content(r *http.Request, u User, at *url.URL) (string, error) {
 // forgetContent is how long a page without viewers stays in the cache.
 const forgetContent = 10 * time.Second
 
-func (s *Server) makeContent(u User, at *url.URL, lang string) (string, error) {
+// makeContent also has the frame for a path that is not a page, such as the empty one.
+func (s *Server) makeContent(u User, at *url.URL, lang string) (liveParts, error) {
 	// Other requests wait for this result too, so it must not depend on one request's context.
 	p, file, err := s.show(context.Background(), u, at.Path, at.Query(), lang)
 	if err != nil { // for example, the VM has been deleted
 		p.failed(err)
 		file = "error.html"
 	}
-	var b strings.Builder
-	err = s.templates.ExecuteTemplate(&b, strings.TrimSuffix(file, ".html")+"-main", p)
-	return b.String(), err
+	var main, frame strings.Builder
+	err = errors.Join(s.templates.ExecuteTemplate(&main, strings.TrimSuffix(file, ".html")+"-main", p),
+		s.templates.ExecuteTemplate(&frame, "frame", p))
+	return liveParts{main.String(), frame.String()}, err
 }
 
 // maxLive is how many open pages a node keeps up to date at once.

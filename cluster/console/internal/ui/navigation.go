@@ -20,32 +20,35 @@ type place struct {
 // sections lists the places by section. The first place that a user can open leads to its section.
 var sections = []struct {
 	name   i18n.Phrase
+	icon   string
 	places []place
 }{
-	{i18n.Say("Summary"), []place{{path: "/", name: i18n.Say("Summary"), below: []string{"/promises"}}}},
-	{i18n.Say("VMs"), []place{
+	{i18n.Say("Summary"), "summary", []place{{path: "/", name: i18n.Say("Summary"), below: []string{"/promises"}}}},
+	{i18n.Say("VMs"), "vms", []place{
 		{path: "/machines", name: i18n.Say("VMs"), below: []string{"/machine", "/screen", "/serial"}},
 		{path: "/media", name: i18n.Say("Media")},
 		{path: "/placement", name: i18n.Say("Placement"), opens: Page.ReadsCluster},
 		{path: "/migrations", name: i18n.Say("Migrations")},
 		{path: "/trash", name: i18n.Say("Trash")},
 	}},
-	{i18n.Say("Services"), []place{{path: "/groups", name: i18n.Say("Services"), opens: Page.ReadsCluster, below: []string{"/group"}}}},
-	{i18n.Say("Nodes"), []place{
+	{i18n.Say("Services"), "service", []place{
+		{path: "/groups", name: i18n.Say("Services"), opens: Page.ReadsCluster, below: []string{"/group"}},
+	}},
+	{i18n.Say("Nodes"), "node", []place{
 		{path: "/nodes", name: i18n.Say("Nodes"), opens: Page.ReadsCluster, below: []string{"/node"}},
 		{path: "/fencing", name: i18n.Say("Fencing"), opens: Page.ReadsCluster},
 	}},
-	{i18n.Say("Storage"), []place{
+	{i18n.Say("Storage"), "volume", []place{
 		{path: "/storage", name: i18n.Say("Storage"), opens: Page.ReadsCluster, below: []string{"/volume"}},
 		{path: "/san", name: i18n.Say("SAN"), opens: Page.ReadsCluster},
 	}},
-	{i18n.Say("Networks"), []place{{path: "/networks", name: i18n.Say("Networks"), opens: Page.ReadsCluster}}},
-	{i18n.Say("Backups"), []place{
+	{i18n.Say("Networks"), "network", []place{{path: "/networks", name: i18n.Say("Networks"), opens: Page.ReadsCluster}}},
+	{i18n.Say("Backups"), "backup", []place{
 		{path: "/backups", name: i18n.Say("Backups")},
 		{path: "/points", name: i18n.Say("Restore points")},
 		{path: "/replicas", name: i18n.Say("Replicas"), below: []string{"/replica"}},
 	}},
-	{i18n.Say("Events"), []place{
+	{i18n.Say("Events"), "events", []place{
 		{path: "/events", name: i18n.Say("Events"), below: []string{"/event"}},
 		{path: "/record", name: i18n.Say("Record")},
 		{path: "/tasks", name: i18n.Say("Tasks"), below: []string{"/job"}},
@@ -53,7 +56,7 @@ var sections = []struct {
 		{path: "/notifications", name: i18n.Say("Notifications"), opens: Page.ReadsCluster},
 		{path: "/record-settings", name: i18n.Say("Retention and syslog"), opens: Page.ReadsCluster},
 	}},
-	{i18n.Say("Cluster"), []place{
+	{i18n.Say("Cluster"), "settings", []place{
 		{path: "/settings", name: i18n.Say("Settings"), opens: Page.ReadsCluster},
 		{path: "/maintenance", name: i18n.Say("Maintenance"), opens: Page.ReadsCluster, below: []string{"/what-if"}},
 		{path: "/users", name: i18n.Say("Users"), opens: Page.Administers, below: []string{"/user"}},
@@ -63,15 +66,19 @@ var sections = []struct {
 // MenuItem is a link in the navigation: a section with its pages, or a page.
 type MenuItem struct {
 	Path, Name string
+	Icon       string // of a section
 	Current    bool
 	Pages      []MenuItem // empty if the section has only one
 }
+
+// IsOpen reports whether the page to which a section leads is the current one.
+func (m MenuItem) IsOpen() bool { return m.Current && (m.Pages == nil || m.Pages[0].Current) }
 
 // Navigation returns the sections with the pages that the user can open.
 func (p Page) Navigation() (out []MenuItem) {
 	here, _, _ := strings.Cut(cmp.Or(p.section, p.Path), "?")
 	for _, s := range sections {
-		item := MenuItem{Name: s.name.In(p.Lang)}
+		item := MenuItem{Name: s.name.In(p.Lang), Icon: s.icon}
 		for _, to := range s.places {
 			if to.opens != nil && !to.opens(p) {
 				continue

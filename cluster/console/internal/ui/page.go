@@ -90,13 +90,13 @@ func (s *Server) show(ctx context.Context, u User, path string, q url.Values, la
 	if len(q) > 0 {
 		p.Path += "?" + q.Encode()
 	}
-	v, is := s.Views[patternOf(path)]
-	if !is {
-		return p, "", i18n.Fault("there is no such page")
-	}
 	a, err := s.NewViewRequest(ctx, &p, q)
 	if err != nil {
 		return p, "", err
+	}
+	v, is := s.Views[patternOf(path)]
+	if !is {
+		return p, "", i18n.Fault("there is no such page")
 	}
 	if !p.mayOpen(path) {
 		return p, "", ErrRole
@@ -170,11 +170,14 @@ func (s *Server) Render(w http.ResponseWriter, file string, p Page) {
 	_, _ = w.Write([]byte(b.String())) // fails only if the browser has disconnected
 }
 
+// icon renders a symbol of icons.html. The arguments are words of this program.
+func icon(class, name string) template.HTML {
+	return template.HTML(`<svg class="` + class + `" aria-hidden="true"><use href="#icon-` + name + `"/></svg>`) //nolint:gosec // see above
+}
+
 var functions = template.FuncMap{
-	"sign": func(kind string) template.HTML {
-		return template.HTML(`<svg class="sign ` + kind + `" aria-hidden="true"><use href="#sign-` + kind +
-			`"/></svg>`) //nolint:gosec // kind is a word of this program
-	},
+	"sign":  func(kind string) template.HTML { return icon("sign "+kind, kind) },
+	"icon":  func(name string) template.HTML { return icon("icon", name) },
 	"size":  func(bytes int64) string { return Unbroken(quantity.Text(bytes)) },
 	"mib":   func(mib uint64) string { return Unbroken(quantity.Text(int64(mib) << 20)) },
 	"texts": messagepb.Texts,

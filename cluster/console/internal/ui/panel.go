@@ -33,6 +33,8 @@ type Panel struct {
 	Notes     []string
 	// RootOnly lists what only root on a node may do, with the commands.
 	RootOnly []Fact
+	// Load is the data of the template "load", whose charts follow the panel. It is optional.
+	Load any
 }
 
 // PanelFact is a value with its name.
@@ -166,7 +168,7 @@ func UsageCell(used, size int64) PanelCell {
 
 // StateCell shows a state of the cluster, with its reason.
 func (p Page) StateCell(state string, reason message.Text) PanelCell {
-	return PanelCell{Sign: SignOf(state), Text: p.Word(state), Reason: reason}
+	return PanelCell{Sign: p.Shape(state), Text: p.Word(state), Reason: reason}
 }
 
 // NameCell links to the page of a VM, group, node or volume, if the user can open one.

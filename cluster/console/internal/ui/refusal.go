@@ -14,11 +14,16 @@ func (v *WizardView) refuse(p *Page, err error) {
 	about := rpcerr.TextOf(err).Field()
 	for _, fields := range [][]Field{v.Fields, v.Advanced, v.Secrets} {
 		if i := indexOfFlag(fields, about); i >= 0 {
-			fields[i].Refused = true
-			v.Unfolded = v.Unfolded || fields[i].Advanced
+			v.mark(&fields[i], v.Fault)
 			return
 		}
 	}
+}
+
+func (v *WizardView) mark(f *Field, fault string) {
+	f.Fault = fault
+	v.Unfolded = v.Unfolded || f.Advanced
+	v.Marked++
 }
 
 func (v *WizardView) allFields() []Field { return slices.Concat(v.Fields, v.Advanced, v.Secrets) }

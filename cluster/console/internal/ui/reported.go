@@ -3,6 +3,8 @@ package ui
 import (
 	"cmp"
 	"html/template"
+	"unicode"
+	"unicode/utf8"
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
@@ -61,4 +63,11 @@ func (p Page) adviceFor(m message.Message, subject string) (a Advice, known bool
 	a.Remedy, _ = r.Render(m, message.Remedy)
 	a.Buttons = p.remedyButtons(m, subject)
 	return a, known
+}
+
+// RemedyAdvice returns the advice for a sentence that is itself a remedy. subject is what it is about.
+func (p Page) RemedyAdvice(remedy message.Text, subject string) Advice {
+	text := i18n.Sentence(p.ReportedText(remedy))
+	first, size := utf8.DecodeRuneInString(text) // a verb, and never a name
+	return Advice{Remedy: string(unicode.ToUpper(first)) + text[size:], Buttons: p.remedyButtons(remedy.Message(), subject)}
 }

@@ -103,6 +103,7 @@ const maxForm = 64 << 10
 func (s *Server) Handler() http.Handler {
 	m := http.NewServeMux()
 	m.HandleFunc("GET /live", s.SignedIn(s.updates))
+	m.HandleFunc("GET /suggest", s.SignedIn(s.suggest))
 	m.HandleFunc("POST /do", s.SignedIn(s.do))
 	m.HandleFunc("/wizard", s.SignedIn(s.wizardPage))
 	for path := range s.Views {
@@ -174,6 +175,7 @@ func (s *Server) SignedIn(next func(http.ResponseWriter, *http.Request, User)) h
 			return
 		}
 		if err != nil {
+			s.rememberDestination(w, r)
 			http.Redirect(w, r, "/signin", http.StatusSeeOther)
 			return
 		}
@@ -182,12 +184,5 @@ func (s *Server) SignedIn(next func(http.ResponseWriter, *http.Request, User)) h
 	}
 }
 
-// Every node keeps one day of metrics in memory, so that pages can show the load history. Those of VMs are in
-// usageHistory. Use Prometheus for a longer history.
-const (
-	RecordInterval = time.Minute
-	HourSamples    = 60
-	// DayStep is the interval between the samples of the daily series, in minutes.
-	DayStep    = 10
-	DaySamples = 24 * 60 / DayStep
-)
+// RecordInterval is the time between two calls of each section's Sample.
+const RecordInterval = time.Minute

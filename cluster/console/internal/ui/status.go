@@ -26,8 +26,19 @@ func SignOf(state string) string {
 	return ""
 }
 
-// Sign is signOf for templates.
+// Sign is SignOf for templates.
 func (Page) Sign(state string) string { return SignOf(state) }
+
+// Shape is like Sign, and also has a sign for the states in which something works or is switched off.
+func (Page) Shape(state string) string {
+	switch state {
+	case "up", "online", "direct", "current":
+		return "well"
+	case "offline", "saved":
+		return "off"
+	}
+	return SignOf(state)
+}
 
 // GroupNamed returns the VM or service with a name, ignoring case, or nil.
 func GroupNamed(s *apipb.StatusResponse, name string) *apipb.GroupInfo {

@@ -71,6 +71,7 @@ type WizardView struct {
 	// Unfolded opens the advanced part, because the user has changed something in it.
 	Unfolded bool
 	Fault    string
+	Marked   int // the number of fields with an error
 	Plan     *Plan
 	OnlyRoot bool
 	AtOnce   bool
@@ -199,7 +200,7 @@ func (z Wizard) Step(a Request, v *WizardView, in Input, answered bool) (err err
 	if !answered && !v.OnlyPlan {
 		return nil
 	}
-	if v.Fault = firstRefusal(a.Page, slices.Concat(v.Fields, v.Advanced), in); v.Fault != "" {
+	if v.Fault = v.check(a.Page, in, v.Fields, v.Advanced); v.Fault != "" {
 		return nil
 	}
 	plan, err := z.Prepare(a, in)
@@ -209,7 +210,7 @@ func (z Wizard) Step(a Request, v *WizardView, in Input, answered bool) (err err
 	}
 	v.Plan = &plan
 	if answered && in.Get("step") == "do" {
-		v.Fault = firstRefusal(a.Page, v.Secrets, in)
+		v.Fault = v.check(a.Page, in, v.Secrets)
 	}
 	return nil
 }
@@ -240,13 +241,17 @@ func (v *WizardView) arrange(fields []Field, in Input, submitted bool) {
 	}
 }
 
-func firstRefusal(p *Page, fields []Field, in Input) string {
-	for _, f := range fields {
-		if text := f.refusal(p, in); text != "" {
-			return text
+// check puts the error of each invalid field beside it, and returns the first one.
+func (v *WizardView) check(p *Page, in Input, parts ...[]Field) (first string) {
+	for _, fields := range parts {
+		for i := range fields {
+			if text := fields[i].refusal(p, in); text != "" {
+				v.mark(&fields[i], text)
+				first = cmp.Or(first, text)
+			}
 		}
 	}
-	return ""
+	return first
 }
 
 // ErrNoChange refuses a form in which the user has changed nothing.

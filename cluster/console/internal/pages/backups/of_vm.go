@@ -191,22 +191,43 @@ const (
 	recentPoint = 7 * 24 * time.Hour
 )
 
+// standings returns nil if they are not known.
+func standings(a ui.Request) *apipb.BackupStatusResponse {
+	return ui.Cached(a.Server, a.User, "", func(ctx context.Context, api ui.Service) (*apipb.BackupStatusResponse, error) {
+		return ui.Message(api.BackupStatus(ctx, connect.NewRequest(&apipb.BackupStatusRequest{})))
+	}).Value
+}
+
+func hasRecentPoint(b *apipb.BackupStanding) bool {
+	return b.Point != "" && b.Overdue == "" && (len(b.Schedules) > 0 || time.Since(time.UnixMilli(b.AtMs)) <= recentPoint)
+}
+
+// CountRecent returns the number of VMs with a recent restore point.
+func CountRecent(a ui.Request) (count int64, known bool) {
+	if a.Status.Stale {
+		return 0, false
+	}
+	all := standings(a)
+	for _, b := range all.GetMachines() {
+		if hasRecentPoint(b) {
+			count++
+		}
+	}
+	return count, all != nil
+}
+
 // Summarize builds the backups section of the summary, or returns nil if it would be empty.
 func Summarize(a ui.Request) *Summary {
 	v := &Summary{Lacking: slices.Clone(a.Status.Backups)}
 	if !a.Status.Stale {
 		jobs, _ := backupJobs(a, "") // the summary is shown even if this call fails
 		v.Jobs = activeJobs(a.Page, jobs)
-		all := ui.Cached(a.Server, a.User, "", func(ctx context.Context, api ui.Service) (*apipb.BackupStatusResponse, error) {
-			return ui.Message(api.BackupStatus(ctx, connect.NewRequest(&apipb.BackupStatusRequest{})))
-		})
 		warned := map[string]bool{}
 		for _, b := range v.Lacking {
 			warned[b.Machine] = true
 		}
-		for _, b := range all.Value.GetMachines() {
-			stale := len(b.Schedules) == 0 && time.Since(time.UnixMilli(b.AtMs)) > recentPoint
-			if !warned[b.Machine] && b.RunsAt == "" && (b.Point == "" || stale) {
+		for _, b := range standings(a).GetMachines() {
+			if !warned[b.Machine] && b.RunsAt == "" && !hasRecentPoint(b) {
 				v.Unprotected++
 			}
 		}

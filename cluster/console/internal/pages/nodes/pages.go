@@ -7,13 +7,9 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/pages/load"
 	"quorate/cluster/console/internal/ui"
 )
-
-// nodeProblems are the kinds of the problems of a node.
-var nodeProblems = []string{
-	"node", "capacity", "version", "watchdog", "disk", "kvm", "checks", "certificate", "system-disk", "time", "record",
-}
 
 // nodeRow is a node in the list, with the totals of its VMs.
 type nodeRow struct {
@@ -35,7 +31,7 @@ func nodes(a ui.Request) error {
 		}
 	}
 	up := len(ui.UpNodesExcept(a.Status, ""))
-	a.Health = a.Worst(a.T("%d of %d nodes are up.", up, len(rows)), nodeProblems...)
+	a.Health = a.Worst(a.T("%d of %d nodes are up.", up, len(rows)), ui.NodeProblems...)
 	if up < len(rows) && a.Health.Sign == "well" {
 		a.Health.Sign = "risk"
 	}
@@ -70,7 +66,7 @@ type nodeView struct {
 	Groups []*apipb.GroupInfo
 	More   int // groups that are not listed
 	Plan   *apipb.PlanResponse
-	Charts []chart
+	Load   *load.History
 	Events []*apipb.Event
 }
 
@@ -109,11 +105,11 @@ func node(a ui.Request) (err error) {
 		a.Health.Acts = []ui.Button{{Name: "clear", On: n.Name, Was: ui.NodeState(n), Says: a.T("End the quarantine")}}
 	}
 	a.OfferButtons(a.Opener("node-set", a.T("Change"), "name", n.Name))
-	a.Explain(n.Name, nodeProblems...)
+	a.Explain(n.Name, ui.NodeProblems...)
 	if n.State != "down" && n.State != "fencing" && !a.Status.Stale {
 		v.Plan = FailurePlan(a, n.Name)
 	}
-	v.Charts = ui.StateOf[records](a.Server).charts(a.Page, "node/"+n.Name, n.Cpus, n.MemoryMib)
+	v.Load = load.Of(a, "node", n.Name)
 	v.Events, err = a.History(n.Name)
 	a.View = v
 	return err

@@ -42,5 +42,4 @@ var Section = ui.Section{
 		},
 	},
 	Templates: templates,
-	Sample:    sampleNodes,
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/pages/load"
 	"quorate/cluster/console/internal/ui"
 	"quorate/internal/message"
 )
@@ -11,17 +12,18 @@ import (
 // Row is a volume with its throughput and how the nodes access it.
 type Row struct {
 	*apipb.VolumeInfo
-	Speed  *speed
-	Direct []string              // nodes with direct access to the LUN
-	Others []*apipb.VolumeOnNode // the other nodes
-	Acts   []ui.Button
+	Speed    *speed
+	Forecast ui.PanelCell          // empty while the history is too short
+	Direct   []string              // nodes with direct access to the LUN
+	Others   []*apipb.VolumeOnNode // the other nodes
+	Acts     []ui.Button
 }
 
 // Rows returns a row for each volume.
 func Rows(a ui.Request) (out []Row) {
-	speeds := speedsNow(a.Server)
+	speeds, growths := speedsNow(a.Server), load.Growths(a)
 	for _, v := range a.Status.Volumes {
-		row := Row{VolumeInfo: v, Speed: speeds[v.Name]}
+		row := Row{VolumeInfo: v, Speed: speeds[v.Name], Forecast: forecastOf(a.Page, v, growths)}
 		for _, on := range v.On {
 			if on.State == "direct" {
 				row.Direct = append(row.Direct, on.Node)
@@ -43,6 +45,25 @@ func Rows(a ui.Request) (out []Row) {
 		out = append(out, row)
 	}
 	return out
+}
+
+// soonFull is the number of days from which a forecast is a warning.
+const soonFull = 30
+
+// forecastOf says when a volume will be full.
+func forecastOf(p *ui.Page, v *apipb.VolumeInfo, growths map[string]load.Growth) ui.PanelCell {
+	switch days, known := growths[v.Name].DaysUntilFull(v.Size - v.Used); {
+	case !known:
+		return ui.PanelCell{}
+	case days == load.Never:
+		return ui.TextCell(p.T("hardly growing"))
+	case days > 3*soonFull:
+		return ui.TextCell(p.T("full in about %d months", days/30))
+	case days > soonFull:
+		return ui.TextCell(p.T("full in about %d days", days))
+	default:
+		return ui.PanelCell{Sign: "risk", Text: p.T("full in about %d days", max(1, days))}
+	}
 }
 
 type storageView struct {

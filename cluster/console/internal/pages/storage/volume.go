@@ -7,6 +7,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/pages/load"
 	"quorate/cluster/console/internal/ui"
 	"quorate/internal/message"
 )
@@ -40,6 +41,7 @@ func volumePage(a ui.Request) error {
 		Links: []ui.Link{{Path: ui.NeedsPath("volume", v.Name), Text: a.T("Dependencies")}},
 		Facts: []ui.PanelFact{
 			{Name: a.T("Space"), Value: ui.UsageCell(v.Used, v.Size)},
+			{Name: a.T("Growth"), Value: forecastOf(a.Page, v, load.Growths(a))},
 			{Name: a.T("Directory"), Value: ui.TextCell(v.Path)},
 			{Name: a.T("Stored on"), Value: ui.TextCell(cmp.Or(v.Directory, v.Disk))},
 			{Name: a.T("Coordinator"), Value: a.NameCell(v.Coordinator)},
@@ -73,6 +75,7 @@ func volumePage(a ui.Request) error {
 		}
 		access.Rows = append(access.Rows, row)
 	}
+	facts.Load = load.Of(a, "volume", v.Name)
 	a.ShowPanels(facts, access)
 	var stored []*apipb.GroupInfo
 	for _, g := range a.Status.Groups {

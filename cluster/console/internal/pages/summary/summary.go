@@ -18,14 +18,17 @@ type summaryView struct {
 	Off     []*apipb.GroupInfo
 	OffAll  int
 	// Own replaces the nodes, the quorum and the volumes for a user who sees only the VMs with certain tags.
-	Own     *ui.Panel
-	Votes   []*apipb.Vote
-	Margin  string // describes how many more failures the quorum survives
-	Volumes []storage.Row
-	Events  []*apipb.Event
-	Moves   []*migrations.Progress
-	Backups *backups.Summary
-	Setup   *ui.Panel // nil if nothing is left to set up
+	Own        *ui.Panel
+	Votes      []*apipb.Vote
+	Margin     string         // describes how many more failures the quorum survives
+	Amounts    []amount       // of the nodes' CPUs and memory
+	Spare      []ui.PanelCell // whether the cluster survives the loss of one more node
+	Protection []amount
+	Volumes    []storage.Row
+	Events     []*apipb.Event
+	Moves      []*migrations.Progress
+	Backups    *backups.Summary
+	Setup      *ui.Panel // nil if nothing is left to set up
 }
 
 // Limits on the stopped VMs, migrations and events that the summary lists.
@@ -56,6 +59,10 @@ func summary(a ui.Request) error {
 	default:
 		v.Columns = columns(a.Status)
 	}
+	if a.ReadsCluster() {
+		v.Amounts, v.Spare = capacity(a), spareNode(a.Page)
+	}
+	v.Protection = protection(a)
 	moving := false
 	for _, g := range a.Status.Groups {
 		moving = moving || g.MigratingTo != ""

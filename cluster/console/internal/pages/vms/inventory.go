@@ -56,3 +56,8 @@ func vmBackupStanding(server *ui.Server, name string) *apipb.BackupStanding {
 	}
 	return nil
 }
+
+// vmCPUPercent returns the share of its vCPUs that a VM uses. QEMU's own threads are included, so it is capped.
+func vmCPUPercent(g *apipb.GroupInfo, u *apipb.VmUsageInfo) int64 {
+	return min(100, (u.GetUse().GetCpuMilli()/int64(max(1, g.Cpus))+5)/10)
+}

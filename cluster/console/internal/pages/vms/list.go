@@ -28,6 +28,9 @@ type vmRow struct {
 	sortKey     string // of the name
 }
 
+// HasScreen reports whether the user can open the screen of the VM.
+func (r *vmRow) HasScreen() bool { return r.Selectable && r.State == "online" }
+
 type machinesView struct {
 	ui.List[*vmRow]
 	Node, Tag string // if set, only the VMs on this node or with this tag are listed
@@ -83,25 +86,28 @@ func machines(a ui.Request) error {
 		case !r.Selectable:
 		case ui.IsOff(r.GroupInfo):
 			r.Acts = []ui.Button{ui.GroupButton(r.GroupInfo, "start", a.T("Start"))}
-		case r.State == "online" && r.MigratingTo == "" && len(a.Status.Nodes) > 1:
-			r.Acts = []ui.Button{ui.GroupButton(r.GroupInfo, "migrate", a.T("Live migrate"))}
 		}
 	}
 	if a.OperatesSomeVM() && !a.Status.Stale {
 		v.Bulk = []ui.Option{
 			{Value: "vms-start", Text: a.T("Start")},
 			{Value: "vms-stop", Text: a.T("Shut down")},
+			{Value: "vms-restart", Text: a.T("Restart")},
 			{Value: "vms-migrate", Text: a.T("Migrate")},
+			{Value: "vms-checkpoint", Text: a.T("Checkpoint")},
 			{Value: "vms-backup", Text: a.T("Back up")},
 		}
 		if a.AdministersSomeVM() {
-			v.Bulk = append(v.Bulk, ui.Option{Value: "vms-tag", Text: a.T("Change tags")})
+			v.Bulk = append(v.Bulk, ui.Option{Value: "vms-tag", Text: a.T("Change tags")}, ui.Option{Value: "vms-delete", Text: a.T("Delete")})
 		}
 	}
 	v.listUnmanaged(a, inventory)
 	a.Health = a.Worst(a.T("%d VMs", v.All), "machine", "files", "failover")
+	if a.Health.Sign == "well" { // a count is no verdict
+		a.Health.Sign = "vms"
+	}
 	if v.Find != "" {
-		a.Health = ui.Health{Sign: "well", Title: a.T("%d of %d VMs", v.Found, v.All)}
+		a.Health = ui.Health{Sign: "vms", Title: a.T("%d of %d VMs", v.Found, v.All)}
 		v.Others = othersNamed(a.Page, v.Find)
 	}
 	a.Offer("machine", "import", "protect")

@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/pages/backups"
+	"quorate/cluster/console/internal/pages/load"
 	"quorate/cluster/console/internal/pages/migrations"
 	"quorate/cluster/console/internal/pages/tasks"
 	"quorate/cluster/console/internal/ui"
@@ -98,8 +99,8 @@ type machineView struct {
 
 	// The overview.
 	Move       *migrations.Progress
-	Charts     []vmChart
-	Day        bool // the charts cover a day instead of an hour
+	Load       *load.History
+	Slowness   *load.Slowness // nil if there is no answer
 	LastBackup *apipb.BackupStanding
 	Replica    *apipb.ReplicaInfo // nil if the VM is not replicated
 	Why        *apipb.ExplainResponse
@@ -201,12 +202,8 @@ func (v *machineView) fillOverview(a ui.Request) {
 		v.Places = slices.DeleteFunc(append([]*apipb.NodeVerdict{{Node: v.Why.Best, Why: v.Why.Why, CodedWhy: v.Why.CodedWhy}}, v.Why.Nodes...),
 			func(n *apipb.NodeVerdict) bool { return n.Node == "" || n.Node == g.Owner && v.Runs() })
 	}
-	var usage *apipb.VmUsageInfo
-	if v.Runs() {
-		usage = vmUsage(a.Server)[g.Name]
-	}
-	v.Day = a.Query.Get("range") == "day"
-	v.Charts, v.LastBackup = vmCharts(a, g, usage, v.Day), vmBackupStanding(a.Server, g.Name)
+	v.Load, v.Slowness = load.Of(a, "vm", g.Name), load.Why(a, g.Name, v.Runs())
+	v.LastBackup = vmBackupStanding(a.Server, g.Name)
 	if i := slices.IndexFunc(a.Status.Replicas, v.isReplica); i >= 0 {
 		v.Replica = a.Status.Replicas[i]
 	}
@@ -273,7 +270,7 @@ func (v *machineView) readLog(a ui.Request) {
 }
 
 func machineHealth(p *ui.Page, g *apipb.GroupInfo, why *apipb.ExplainResponse) ui.Health {
-	h := ui.Health{Sign: cmp.Or(ui.SignOf(g.State), "well")}
+	h := ui.Health{Sign: cmp.Or(p.Shape(g.State), "well")}
 	start, off := ui.GroupButton(g, "start", p.T("Start")), ui.GroupButton(g, "off", p.T("Switch off"))
 	start.First, off.Loses = true, p.T("This cuts the power of %s. Data that it has not written to its disks is lost.", g.Name)
 	switch {
@@ -284,6 +281,9 @@ func machineHealth(p *ui.Page, g *apipb.GroupInfo, why *apipb.ExplainResponse) u
 	case g.State == "online":
 		h.Title = p.T("%s runs on %s.", g.Name, g.Owner)
 		h.Acts = ui.MoveButtons(p, g, "migrate", p.T("Live migrate to the best node"), p.T("Live migrate to %s"))
+		for i := range h.Acts {
+			h.Acts[i].First = false // the screen is the main action
+		}
 		h.Acts = append(h.Acts, ui.GroupButton(g, "stop", p.T("Shut down")), off)
 	case ui.IsOff(g):
 		h.Title = p.T("%s is off.", g.Name)

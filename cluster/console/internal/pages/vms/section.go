@@ -65,6 +65,9 @@ var Section = ui.Section{
 		"vms-stop":              stopSelectedVMs,
 		"vms-migrate":           migrateSelectedVMs,
 		"vms-backup":            backUpSelectedVMs,
+		"vms-restart":           restartSelectedVMs,
+		"vms-checkpoint":        checkpointSelectedVMs,
+		"vms-delete":            deleteSelectedVMs,
 		"vms-tag":               tagSelectedVMs,
 	},
 	Acts: map[string]ui.Action{
@@ -104,7 +107,7 @@ var Section = ui.Section{
 		},
 	},
 	Templates: templates,
-	Routes:    screenRoutes, Sample: sampleVMs,
+	Routes:    screenRoutes,
 	Functions: template.FuncMap{
 		"systemName": func(p ui.Page, os string) string { return systemName(&p, os) },
 		"vmPriority": func(p ui.Page, g *apipb.GroupInfo) string { return vmPriority(&p, g) },

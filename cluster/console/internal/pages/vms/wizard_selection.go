@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -37,8 +38,10 @@ type vmStep struct {
 type selectionForm struct {
 	title, intro   string
 	administrators bool
-	fields         func(a ui.Request) ([]ui.Field, error)
-	step           func(a ui.Request, in ui.Input, g *apipb.GroupInfo) (vmStep, error)
+	// warning returns the warning of the plan, or why it is refused. It is optional.
+	warning func(a ui.Request, in ui.Input, count int) (string, error)
+	fields  func(a ui.Request) ([]ui.Field, error)
+	step    func(a ui.Request, in ui.Input, g *apipb.GroupInfo) (vmStep, error)
 }
 
 func (f selectionForm) wizard() ui.Wizard {
@@ -90,8 +93,11 @@ func (f selectionForm) prepare(a ui.Request, in ui.Input) (ui.Plan, error) {
 	if count == 0 {
 		return ui.Plan{}, i18n.Fault("there is nothing to do for the selected VMs")
 	}
-	if in.Ticked("hard") {
-		p.Warning = a.T("Data that these VMs have not written to their disks is lost.")
+	if f.warning != nil {
+		var err error
+		if p.Warning, err = f.warning(a, in, count); err != nil {
+			return ui.Plan{}, err
+		}
 	}
 	p.Run = func(ctx context.Context, api ui.Service, tell func(i18n.Phrase)) (ui.Outcome, error) {
 		results := slices.Clone(p.Facts)
@@ -153,6 +159,12 @@ var stopSelectedVMs = selectionForm{
 	fields: func(ui.Request) ([]ui.Field, error) {
 		return []ui.Field{ui.Tick(ui.Field{Name: "hard", Label: "Cut the power at once"}, false)}, nil
 	},
+	warning: func(a ui.Request, in ui.Input, _ int) (string, error) {
+		if in.Ticked("hard") {
+			return a.T("Data that these VMs have not written to their disks is lost."), nil
+		}
+		return "", nil
+	},
 	step: func(a ui.Request, in ui.Input, g *apipb.GroupInfo) (vmStep, error) {
 		switch {
 		case ui.IsOff(g):
@@ -173,6 +185,69 @@ var stopSelectedVMs = selectionForm{
 				},
 			}, nil
 		}
+	},
+}.wizard()
+
+var restartSelectedVMs = selectionForm{
+	title: "Restart VMs", intro: "Each VM shuts down and starts again, with its current settings. VMs that do not run are skipped.",
+	step: func(a ui.Request, _ ui.Input, g *apipb.GroupInfo) (vmStep, error) {
+		if g.State != "online" {
+			return skippedVM(a.Page, g), nil
+		}
+		return vmStep{a.T("Restart"), ui.Clusterctl("vm restart", g.Name), func(ctx context.Context, api ui.Service) (string, error) {
+			return a.T("was told to restart"), controlVM("restart")(ctx, api, g.Name, "")
+		}}, nil
+	},
+}.wizard()
+
+var checkpointSelectedVMs = selectionForm{
+	title: "Make checkpoints", intro: "Each VM gets a checkpoint of its own. They are not made at the same instant.",
+	fields: func(ui.Request) ([]ui.Field, error) {
+		return []ui.Field{
+			{Name: "checkpoint", Flag: "name", Label: "Name", Kind: "text", Must: true},
+			{Name: "freeze", Label: "Freeze their file systems", Hint: "This needs the guest agent.", Kind: "tick"},
+		}, nil
+	},
+	step: func(a ui.Request, in ui.Input, g *apipb.GroupInfo) (vmStep, error) {
+		r := &apipb.CheckpointCreateRequest{Name: g.Name, Checkpoint: in.Get("checkpoint"), Freeze: in.Ticked("freeze") && !ui.IsOff(g)}
+		line := ui.Clusterctl("checkpoint create", g.Name).With("--name", r.Checkpoint).When(r.Freeze, "--freeze")
+		return vmStep{a.T("Make a checkpoint"), line, func(ctx context.Context, api ui.Service) (string, error) {
+			_, err := api.CheckpointCreate(ctx, connect.NewRequest(r))
+			return a.T("has the checkpoint"), err
+		}}, nil
+	},
+}.wizard()
+
+var deleteSelectedVMs = selectionForm{
+	title: "Delete VMs", intro: "Their disks are deleted too. VMs that are not off are skipped.", administrators: true,
+	fields: func(ui.Request) ([]ui.Field, error) {
+		return []ui.Field{{Name: "confirm", Label: "Type the number of VMs to delete", Kind: "text", Must: true}}, nil
+	},
+	warning: func(a ui.Request, in ui.Input, count int) (string, error) {
+		return a.T("These VMs are deleted with their disks."), ui.TypedName(in, strconv.Itoa(count))
+	},
+	step: func(a ui.Request, _ ui.Input, g *apipb.GroupInfo) (vmStep, error) {
+		if !ui.IsOff(g) {
+			return skippedVM(a.Page, g), nil
+		}
+		check, err := ui.ReadNow(a, ui.Service.VmDelete, &apipb.VmDeleteRequest{Name: g.Name, Check: true})
+		if err != nil {
+			return vmStep{says: a.T("skipped: %s", err)}, nil
+		}
+		says := a.T("All data on its disks will be lost.")
+		if check.TrashKeepMs > 0 {
+			says = a.T("The trash keeps the VM for %s, unless its volume runs short of space.", a.SpanText(check.TrashKeepMs))
+		}
+		if check.Saved {
+			says += " " + a.T("Its saved memory will be lost.")
+		}
+		if also := slices.Concat(check.Disks, check.Foreign); len(also) > 0 {
+			says += " " + a.T("Deleted with it") + ": " + strings.Join(also, ", ")
+		}
+		return vmStep{says, ui.Clusterctl("vm delete", g.Name), func(ctx context.Context, api ui.Service) (string, error) {
+			_, err := api.VmDelete(ctx, connect.NewRequest(&apipb.VmDeleteRequest{Name: g.Name}))
+			return a.T("was deleted"), err
+		}}, nil
 	},
 }.wizard()
 

@@ -1,0 +1,110 @@
+package summary
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/access"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/pages/backups"
+	"quorate/cluster/console/internal/ui"
+)
+
+// amount is a part of a whole, with a gauge.
+type amount struct {
+	Name, Figure, Of string
+	Percent          int64
+}
+
+// shareOf returns an amount in percent. Its figure is a dash if the whole is not known.
+func shareOf(name, of string, part, whole int64) amount {
+	if whole == 0 {
+		return amount{Name: name, Figure: "–"}
+	}
+	return amount{name, ui.Percent(100 * float64(part) / float64(whole)), of, min(100, 100*part/whole)}
+}
+
+// capacity returns how much of the CPUs of the nodes that are up is in use, and how much of their memory the VMs have.
+func capacity(a ui.Request) []amount {
+	server := a.Server
+	loads := ui.CachedForAll(server, func(ctx context.Context) *apipb.BalanceInfo {
+		res, _ := ui.Message(server.Client(ui.User{Role: access.Reader}).BalanceShow(ctx, connect.NewRequest(&apipb.BalanceShowRequest{})))
+		return res // on error, the load is not known
+	})
+	var usedMilli, cpus, givenMiB, memoryMiB int64
+	for _, n := range loads.GetNodes() {
+		if n.Known {
+			usedMilli += n.Load.GetUsed().GetCpuMilli()
+			cpus += int64(n.Cpus)
+		}
+	}
+	for _, n := range a.Status.Nodes {
+		if n.State == "up" {
+			memoryMiB += int64(n.MemoryMib)
+		}
+	}
+	for _, g := range a.Status.Groups {
+		if ui.IsMachine(g) && !ui.IsOff(g) {
+			givenMiB += int64(g.MemoryMib)
+		}
+	}
+	return []amount{
+		shareOf(a.T("CPU"), a.T("of %s", a.T("%d CPUs", cpus)), usedMilli, 1000*cpus),
+		shareOf(a.T("Memory"), a.T("of %s", ui.SizeCell(memoryMiB<<20).Text), givenMiB, memoryMiB),
+	}
+}
+
+// spareNode answers from the promises of the verdict whether one more node may fail.
+func spareNode(p *ui.Page) (answers []ui.PanelCell) {
+	for _, question := range []struct {
+		promise string
+		yes, no i18n.Phrase
+	}{
+		{"quorum", i18n.Say("The cluster would keep its quorum."), i18n.Say("The quorum has a problem.")},
+		{"failover", i18n.Say("Each VM could start on another node."), i18n.Say("Not every VM could fail over.")},
+	} {
+		at := slices.IndexFunc(p.Status.Promises, func(x *apipb.PromiseInfo) bool { return x.Name == question.promise })
+		if at < 0 {
+			continue
+		}
+		switch p.Status.Promises[at].State {
+		case "holds":
+			answers = append(answers, ui.PanelCell{Sign: "well", Text: question.yes.In(p.Lang)})
+		case "broken", "acknowledged":
+			answers = append(answers, ui.PanelCell{Sign: "risk", Text: question.no.In(p.Lang)})
+		case "unconfirmed":
+			answers = append(answers, ui.PanelCell{Sign: "busy", Text: p.T("Not confirmed") + ": " + question.yes.In(p.Lang)})
+		}
+	}
+	return answers
+}
+
+// protection returns how many of the VMs have a recent backup, and a current replica. It is empty without VMs.
+func protection(a ui.Request) (all []amount) {
+	var vms, replicated int64
+	for _, g := range a.Status.Groups {
+		if ui.IsMachine(g) {
+			vms++
+		}
+	}
+	if vms == 0 {
+		return nil
+	}
+	for _, r := range a.Status.Replicas {
+		if r.Role == "primary" && r.State == "current" {
+			replicated++
+		}
+	}
+	count := func(name string, part int64) amount {
+		return amount{name, strconv.FormatInt(part, 10), a.T("of %d", vms), min(100, 100*part/vms)}
+	}
+	backedUp := amount{Name: a.T("With a recent backup"), Figure: "–"}
+	if recent, known := backups.CountRecent(a); known {
+		backedUp = count(backedUp.Name, recent)
+	}
+	return []amount{backedUp, count(a.T("With a current replica"), replicated)}
+}
