@@ -67,8 +67,8 @@ type Config struct {
 	SignIn *signin.Service
 	// Record gets the calls of users.
 	Record *record.Recorder
-	// History returns this node's copy of the history of load, or nil while it is in no cluster.
-	History func() *history.Store
+	// History has this node's copy of the history of load. Its Store is nil while the node is in no cluster.
+	History interface{ Store() *history.Store }
 }
 
 // API implements the services of apipb.
@@ -96,9 +96,6 @@ type API struct {
 func New(conf Config) *API {
 	if conf.Quotas == nil {
 		conf.Quotas = &quota.Keeper{}
-	}
-	if conf.History == nil {
-		conf.History = func() *history.Store { return nil }
 	}
 	if conf.Record == nil {
 		conf.Record = record.NewRecorder("", "") // it joins no cluster, and so writes nothing

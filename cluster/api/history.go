@@ -30,7 +30,10 @@ const usualSamples = 800
 // byHistory is byMember with the member's history.
 func byHistory[T any](h *API, answer func(*member.Member, *history.Store) (*T, error)) (*connect.Response[T], error) {
 	return byMember(h, func(m *member.Member) (*T, error) {
-		store := h.History()
+		var store *history.Store
+		if h.History != nil {
+			store = h.History.Store()
+		}
 		if store == nil {
 			return nil, connect.NewError(connect.CodeUnavailable, catalog.HistoryNotRead.Err())
 		}

@@ -24,8 +24,12 @@ const (
 	copyHistoryAfter = 3 * time.Second
 )
 
-func (n *Node) historyStore() *history.Store {
-	if m := n.current(); m != nil {
+// nodeHistory gives the API the history of the node's current membership.
+type nodeHistory struct{ n *Node }
+
+// Store returns nil while the node is in no cluster.
+func (h nodeHistory) Store() *history.Store {
+	if m := h.n.current(); m != nil {
 		return m.history
 	}
 	return nil

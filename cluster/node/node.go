@@ -144,7 +144,7 @@ func (n *Node) Start() (err error) {
 	n.signIn.AddToRecord = n.record.Add
 	n.api = api.New(api.Config{
 		Node: n, Server: n.server, Self: n.self, Enrolment: n.enroll, Leases: nodeLeases{n}, SignIn: n.signIn, Quotas: &n.quotas,
-		Record: n.record, History: n.historyStore,
+		Record: n.record, History: nodeHistory{n},
 	})
 	if n.console, err = console.New(console.Config{
 		Cluster: n.api, Node: n.opt.Name, Dir: n.opt.StateDir, Log: n.log.Named("console"), SignIn: n.signIn, Record: n.record,
