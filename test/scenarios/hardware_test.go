@@ -70,7 +70,7 @@ func hardwareKept(s *stage.Stage) {
 
 	hasAll(s, "s1")
 	s.Kill("s1")
-	s.Eventually("the VM starts on s2, and its TPM has kept its state", func() error {
+	s.AfterBoot("the VM starts on s2, and its TPM has kept its state", func() error {
 		if out, code := s.Sh("s2", "grep -a 'it was there' "+consoleOf(server)); code != 0 {
 			return fmt.Errorf("the VM's console lacks the expected report: %s", out)
 		}
@@ -114,7 +114,7 @@ func awaitTPMText(s *stage.Stage, node string) {
 		return out
 	}
 	before := count()
-	s.Eventually("the TPM responds on "+node, func() error {
+	s.AfterBoot("the TPM responds on "+node, func() error {
 		if now := count(); now == before || strings.TrimSpace(now) == "0" {
 			return fmt.Errorf("the guest has reported its TPM's text %s times, as before", strings.TrimSpace(now))
 		}

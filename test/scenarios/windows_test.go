@@ -84,7 +84,7 @@ var sightingLine = regexp.MustCompile(`G ([0-9a-f]{8}) ([0-9a-f]{32})\n`)
 // readGeneration returns a line that the guest of a VM has begun after the call.
 func readGeneration(s *stage.Stage, machine string) (seen sighting) {
 	before := -1
-	s.Eventually("the guest of "+machine+" reports its generation ID", func() error {
+	s.AfterBoot("the guest of "+machine+" reports its generation ID", func() error {
 		out, errs, code := s.Ctl("s1", "vm", "show", machine, "--log", "--log-bytes", "1048576")
 		if code != 0 {
 			return errors.New(errs)

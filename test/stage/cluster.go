@@ -204,8 +204,7 @@ func (s *Stage) AddMachine(name string) {
 	s.Must("s1", "vm", "create", name, "--image", img.Path, "--memory", "128MiB")
 	s.Must("s1", "vm", "add", name)
 	s.Must("s1", "vm", "start", name)
-	// Emulated VMs boot more slowly the more of them there are.
-	s.within(5*Settle, name+" writes", func() error {
+	s.AfterBoot(name+" writes", func() error {
 		if _, code := s.Sh("s1", "grep -q '^tick' /run/quorate/machines/"+name+"/console.log"); code != 0 {
 			return errors.New("nothing was written yet")
 		}

@@ -208,6 +208,12 @@ func (s *Stage) Must(node string, args ...string) string {
 	return out
 }
 
+// AfterBoot is Eventually for a condition that needs the boot of a guest, which is emulated and takes longer on a busy host.
+func (s *Stage) AfterBoot(what string, ok func() error) {
+	s.t.Helper()
+	s.within(5*Settle, what, ok)
+}
+
 // Eventually polls a condition for at most Settle.
 func (s *Stage) Eventually(what string, ok func() error) {
 	s.t.Helper()
