@@ -41,12 +41,26 @@ type result struct {
 	output  []string
 	// resumed is when the test began to run. It is zero while a parallel test waits for its turn.
 	resumed time.Time
+	ended   time.Time
 }
 
 type results map[testID]*result
 
 func (rs results) sortedIDs() []testID {
 	return slices.SortedFunc(maps.Keys(rs), func(a, b testID) int { return cmp.Compare(a.String(), b.String()) })
+}
+
+// stallsOf returns the fewest moments at which the machine must have stalled to explain the failures. One stall fails all tests that run
+// at that time.
+func (rs results) stallsOf(failures []testID) (stalls int) {
+	var last time.Time
+	for _, id := range slices.SortedFunc(slices.Values(failures), func(a, b testID) int { return rs[a].ended.Compare(rs[b].ended) }) {
+		if stalls == 0 || rs[id].resumed.After(last) {
+			stalls++
+			last = rs[id].ended
+		}
+	}
+	return stalls
 }
 
 // goTest runs `go test`, prints one line for each package and the output of each failure, and returns the results.
@@ -105,6 +119,7 @@ func (r *runner) record(rs results, line []byte) {
 		res.resumed = time.Time{}
 	case passed, failed, skipped:
 		res.action, res.seconds = e.Action, e.Elapsed
+		res.ended = time.Now()
 		if e.Action == failed || id.test == "" {
 			fmt.Fprint(r.out, strings.Join(res.output, ""))
 		}

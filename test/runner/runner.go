@@ -17,8 +17,8 @@ import (
 	"quorate/internal/testkit/skip"
 )
 
-// maxRetries is the number of failed tests above which load is no plausible cause, so that none is retried.
-const maxRetries = 3
+// maxStalls is the number of separate failures above which load is no plausible cause, so that no test is retried.
+const maxStalls = 3
 
 type runner struct {
 	dir      string // of the module; empty for the working directory
@@ -29,6 +29,7 @@ type runner struct {
 
 	results results
 	retried []testID
+	stalls  int // that the retried tests are put down to
 }
 
 func (r *runner) run(ctx context.Context, groups []group) error {
@@ -105,9 +106,11 @@ func (r *runner) retryFailures(ctx context.Context, g group, first results) erro
 			failures = append(failures, id)
 		}
 	}
-	if len(r.retried)+len(failures) > maxRetries {
+	stalls := first.stallsOf(failures)
+	if r.stalls+stalls > maxStalls {
 		return nil
 	}
+	r.stalls += stalls
 	for _, id := range failures {
 		fmt.Fprintln(r.out, "retrying", id)
 		second, err := r.goTest(ctx, slices.Concat(g.flags, []string{"-count=1", "-run=^" + id.test + "$", id.pkg}), (*exec.Cmd).Start)

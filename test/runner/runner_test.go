@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 // prelude has a function that fails only in the first run of a test.
@@ -86,5 +87,17 @@ func TestInterruptionNamesTheRunningTests(t *testing.T) {
 	r.reportInterruption()
 	if got := out.String(); !strings.HasPrefix(got, "INTERRUPTED lab TestHangs after ") || strings.Count(got, "\n") != 1 {
 		t.Errorf("the report is %q, want one line for TestHangs", got)
+	}
+}
+
+func TestTestsThatFailTogetherCountAsOneStall(t *testing.T) {
+	for want, spans := range [][][2]int64{{}, {{0, 9}, {3, 8}, {5, 70}, {7, 8}}, {{0, 99}, {1, 2}, {3, 4}}, {{1, 2}, {5, 6}, {3, 4}}} {
+		rs := results{}
+		for _, span := range spans {
+			rs[testID{"lab", fmt.Sprint(span)}] = &result{resumed: time.Unix(span[0], 0), ended: time.Unix(span[1], 0)}
+		}
+		if got := rs.stallsOf(rs.sortedIDs()); got != want {
+			t.Errorf("failures in the seconds %v count as %d stalls, want %d", spans, got, want)
+		}
 	}
 }

@@ -54,6 +54,8 @@ const noQEMU = "/nonexistent/qemu"
 func servers(t testing.TB, qemu string) *Cluster {
 	t.Helper()
 	base := t.TempDir()
+	// A sync of raft's log can wait for seconds behind what other tests write to the host's disk, and the nodes then lose their leases.
+	mountMemory(t, base)
 	c := &Cluster{t: t, dir: filepath.Join(base, "shared"), number: clusters.Add(1), qemu: qemu}
 	makeStorage(t, c.dir)
 	for i := range c.Nodes {
@@ -79,12 +81,16 @@ func makeStorage(t testing.TB, dir string) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	// A tmpfs takes memory only for what is written to it.
-	if unix.Mount("tmpfs", dir, "tmpfs", 0, "size=64g,mode=755") == nil {
-		t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
-	}
+	mountMemory(t, dir)
 	if err := os.Mkdir(filepath.Join(dir, Volume), 0o755); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// mountMemory puts a tmpfs on a directory, if the test may. It takes memory only for what is written to it.
+func mountMemory(t testing.TB, dir string) {
+	if unix.Mount("tmpfs", dir, "tmpfs", 0, "size=64g,mode=755") == nil {
+		t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
 	}
 }
 
