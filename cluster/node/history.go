@@ -43,7 +43,8 @@ func (m *part) startHistory() {
 	m.wg.Go(m.copyHistory)
 }
 
-// copyHistory asks one node after the other, so that a frame is fetched only once.
+// copyHistory asks one node after the other, so that a frame is fetched only once. Those that failed last time are asked last,
+// because one that hangs takes a timeout each time.
 func (m *part) copyHistory() {
 	peers := map[uint64]*historyPeer{}
 	defer func() {
@@ -63,11 +64,21 @@ func (m *part) copyHistory() {
 				return id == m.id.NodeID || s.Nodes[id].State != pb.NodeState_NODE_STATE_UP
 			})
 		})
+		var working, failing []uint64
 		for _, id := range nodes {
 			if peers[id] == nil {
 				peers[id] = &historyPeer{}
 			}
-			if err := m.copyHistoryFrom(id, peers[id]); err != nil { // it is away, or of a version without the history
+			if peers[id].failed {
+				failing = append(failing, id)
+			} else {
+				working = append(working, id)
+			}
+		}
+		for _, id := range slices.Concat(working, failing) {
+			err := m.copyHistoryFrom(id, peers[id])
+			peers[id].failed = err != nil
+			if err != nil { // it is away, or of a version without the history
 				peers[id].disconnect()
 				m.log.Debug("cannot copy the history", zap.Uint64("node", id), zap.Error(err))
 			}
@@ -90,6 +101,7 @@ func (m *part) copyHistoryFrom(node uint64, p *historyPeer) error {
 type historyPeer struct {
 	http   *http.Client // nil while it has none
 	client apipbconnect.HistoryServiceClient
+	failed bool // the last copy from it has failed
 }
 
 func (p *historyPeer) disconnect() {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -28,17 +29,22 @@ func (c *cmdExplainVM) explainPast(ctx context.Context, cl *client.Client, name 
 	return nil
 }
 
+// slownessTimeout limits the wait for a node whose system disk, with the history, does not respond.
+const slownessTimeout = 2 * time.Second
+
 // slownessNow returns nil unless the group is a VM that runs. A node that cannot answer must not hold up the rest of the explanation.
 func (a *app) slownessNow(ctx context.Context, cl *client.Client, g *apipb.GroupInfo) *apipb.SlownessResponse {
 	if g.GetType() != "vm" || g.GetState() != "online" {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, slownessTimeout)
+	defer cancel()
 	res, err := cl.History.Slowness(ctx, connect.NewRequest(&apipb.SlownessRequest{Vm: g.Name}))
 	if err == nil {
 		return res.Msg
 	}
 	if connect.CodeOf(err) != connect.CodeUnimplemented { // the node is of a version without the history
-		_ = printText(a.err, "Warning: the load of the VM is not known: "+clean(err.Error())+"\n")
+		_ = printText(a.err, "Warning: this node did not say whether the VM is slow ("+clean(err.Error())+"): ask another node.\n")
 	}
 	return nil
 }

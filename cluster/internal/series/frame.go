@@ -24,8 +24,8 @@ const (
 // maxSteps is the highest stored value. A guest reports its own memory, and may report anything.
 const maxSteps = 1 << 53
 
-// ErrDamaged is the error for a frame that Encode has not written.
-var ErrDamaged = errors.New("a frame of the history is damaged")
+// errDamaged is the error for a frame that Encode has not written.
+var errDamaged = errors.New("a frame of the history is damaged")
 
 // Encode returns the frame with the samples.
 func Encode(samples []Sample) (frame []byte) {
@@ -57,7 +57,7 @@ func Decode(samples []Sample, frame []byte, node uint64, only Key) ([]Sample, er
 	for len(frame) > 0 {
 		size, n := binary.Uvarint(frame)
 		if n <= 0 || size <= fixedSize || size > uint64(len(frame)-n) {
-			return samples, ErrDamaged
+			return samples, errDamaged
 		}
 		body := frame[n : n+int(size)]
 		frame = frame[n+int(size):]
@@ -67,7 +67,7 @@ func Decode(samples []Sample, frame []byte, node uint64, only Key) ([]Sample, er
 		}
 		s := Sample{Key: key, Node: node, Values: Unknown()}
 		if !s.decode(body[keySize:]) {
-			return samples, ErrDamaged
+			return samples, errDamaged
 		}
 		samples = append(samples, s)
 	}

@@ -21,15 +21,15 @@ const (
 
 // The kinds of users of a volume.
 const (
-	UserVM     = "vm"
-	UserBackup = "backup"
-	UserMove   = "storage-move"
-	UserOther  = "other"
+	userVM     = "vm"
+	userBackup = "backup"
+	userMove   = "storage-move"
+	userOther  = "other"
 )
 
 // User is a VM, or the work of a node that is not a guest's, with its part of a volume's traffic.
 type User struct {
-	Kind string
+	Kind string // vm, backup, storage-move or other
 	// VM is the VM itself, or the one that is backed up or moved. It is empty if that is not known.
 	VM, Node               string
 	Operations, Throughput float64
@@ -140,15 +140,15 @@ func (d *diagnosis) fastNode() string {
 func (d *diagnosis) nameUser(u User) {
 	rate, operations, move := int64(u.Throughput), int(math.Round(u.Operations)), catalog.SlowVolumeRemedy.With(d.vm)
 	switch {
-	case u.Kind == UserVM && u.VM != "":
+	case u.Kind == userVM && u.VM != "":
 		d.name("neighbour", catalog.SlowNeighbour.With(u.VM, d.Volume, operations, rate), catalog.SlowNeighbourRemedy.With(d.vm))
-	case u.Kind == UserVM:
+	case u.Kind == userVM:
 		d.name("neighbour", catalog.SlowRemovedNeighbour.With(d.Volume, operations, rate), move)
-	case u.Kind == UserBackup && u.VM != "":
+	case u.Kind == userBackup && u.VM != "":
 		d.name("backup", catalog.SlowBackupOf.With(u.VM, d.Volume, rate), catalog.SlowBackupRemedy.With())
-	case u.Kind == UserBackup:
+	case u.Kind == userBackup:
 		d.name("backup", catalog.SlowBackup.With(d.Volume, u.Node, rate), catalog.SlowBackupRemedy.With())
-	case u.Kind == UserMove:
+	case u.Kind == userMove:
 		d.name("storage-move", catalog.SlowStorageMove.With(d.Volume, u.Node, rate), catalog.SlowWorkRemedy.With())
 	default:
 		d.name("other-io", catalog.SlowOtherIO.With(d.Volume, u.Node, rate), catalog.SlowWorkRemedy.With())
@@ -172,13 +172,13 @@ func (d *diagnosis) users(all *series.Values) (users []User) {
 
 func (d *diagnosis) usersOn(volume series.Sample) (users []User) {
 	node := d.nameOf(series.OfNode(volume.Node))
-	rest := User{Kind: UserOther, Node: node, Operations: volume.Values.Operations(), Throughput: volume.Values.Throughput()}
+	rest := User{Kind: userOther, Node: node, Operations: volume.Values.Operations(), Throughput: volume.Values.Throughput()}
 	var work series.Metric
 	switch backup, moving := volume.Values[series.Backup], volume.Values[series.Moving]; {
 	case backup > 0 && backup >= moving:
-		rest.Kind, work = UserBackup, series.Backup
+		rest.Kind, work = userBackup, series.Backup
 	case moving > 0:
-		rest.Kind, work = UserMove, series.Moving
+		rest.Kind, work = userMove, series.Moving
 	}
 	longest := 0.0
 	for _, s := range d.in.Samples {
@@ -186,11 +186,11 @@ func (d *diagnosis) usersOn(volume series.Sample) (users []User) {
 			continue
 		}
 		part := min(1, float64(s.Seconds)/float64(volume.Seconds))
-		u := User{UserVM, d.in.Names[s.Key], node, part * s.Values.Operations(), part * s.Values.Throughput(), s.Key}
+		u := User{userVM, d.in.Names[s.Key], node, part * s.Values.Operations(), part * s.Values.Throughput(), s.Key}
 		users = append(users, u)
 		rest.Operations = max(0, rest.Operations-u.Operations)
 		rest.Throughput = max(0, rest.Throughput-u.Throughput)
-		if rest.Kind != UserOther && s.Values[work] > longest {
+		if rest.Kind != userOther && s.Values[work] > longest {
 			longest, rest.VM = s.Values[work], u.VM
 		}
 	}

@@ -15,8 +15,8 @@ import (
 const (
 	// SlowLatency is the mean duration of a read or write from which disks are slow, in seconds.
 	SlowLatency = 0.020
-	// LongWait is the share of time from which the wait of vCPUs for a host CPU is a cause.
-	LongWait = 0.10
+	// longWait is the share of time from which the wait of vCPUs for a host CPU is a cause.
+	longWait = 0.10
 
 	saturated       = 0.90      // the share of a limit, or of the vCPUs
 	minOperations   = 0.5       // per second; the latency of fewer says little
@@ -141,7 +141,7 @@ func (d *diagnosis) checkCPUs() Check {
 	if v[series.Throttle] >= minThrottle {
 		d.name("migration", catalog.SlowMigration.With(percent(v[series.Throttle]), d.vm), catalog.SlowMigrationRemedy.With())
 	}
-	if v[series.CPUWait] >= LongWait {
+	if v[series.CPUWait] >= longWait {
 		d.name("host-cpus", catalog.SlowHostCPUs.With(d.node, d.vm, percent(v[series.CPUWait])), catalog.SlowHostRemedy.With(d.vm))
 	}
 	switch {

@@ -13,6 +13,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 func shopView(events ...*pb.Event) *View {
@@ -128,5 +129,18 @@ func TestVerdictIncludesWhatEveryVMNeeds(t *testing.T) {
 		if (status.Verdict == "healthy") != c.healthy {
 			t.Errorf("the verdict with %s of %s is %s, want healthy: %v", c.finding.Code, c.finding.Subject, status.Verdict, c.healthy)
 		}
+	}
+}
+
+func TestNeighbourThatSlowsAVMDownIsNotNamed(t *testing.T) {
+	cause := &apipb.SlownessCause{Kind: "neighbour"}
+	cause.Text, cause.CodedText = messagepb.Split(catalog.SlowNeighbour.With("pay", "Volume1", 800, int64(50<<20)))
+	res := &apipb.SlownessResponse{Causes: []*apipb.SlownessCause{cause}, Users: []*apipb.VolumeUser{
+		{Kind: "vm", Vm: "pay"}, {Kind: "backup", Vm: "pay"}, {Kind: "vm", Vm: "web"},
+	}}
+	res.Summary, res.CodedSummary = messagepb.Split(catalog.SlowBackupOf.With("pay", "Volume1", int64(50<<20)))
+	shopView().Filter(res)
+	if text := prototext.Format(res); strings.Contains(text, "pay") || len(res.Users) != 1 || !strings.Contains(res.Summary, "Volume1") {
+		t.Errorf("a user by tag gets %s, want the volume and the own VM, and not the neighbour's name", text)
 	}
 }
