@@ -186,7 +186,7 @@ sim-soak: ## simulate fresh seeds on all CPUs, for HOURS=h simulated hours
 
 .PHONY: bench
 bench: lab-deps build ## benchmarks against the alternatives
-	@.ci/packages etcd-server fio glusterfs-server libvirt-clients libvirt-daemon-system pacemaker-cli-utils qemu-block-extra restic
+	@.ci/packages chromium etcd-server fio glusterfs-server libvirt-clients libvirt-daemon-system pacemaker-cli-utils qemu-block-extra restic
 	$(GO) build -o $(BIN)/bench-volume ./test/bench/volume
 	$(BIN)/bench-volume
 	$(GO) run ./test/bench/takeover
@@ -195,6 +195,7 @@ bench: lab-deps build ## benchmarks against the alternatives
 	$(BIN)/consensus
 	GOGC=400 $(GO) test -run '^$$' -bench Commit -benchtime 2s ./cluster/consensus
 	$(GO) test -run '^$$' -bench . -benchtime 20x ./cluster/internal/history ./cluster/internal/vmcounters
+	$(GO) test -run '^$$' -bench Pages -benchtime 20x ./cluster/console
 	$(GO) run ./test/bench/planner
 	$(GO) run ./test/bench/backup
 	$(GO) build -o $(BIN)/bench-restore ./test/bench/restore
@@ -225,7 +226,7 @@ test-dashboard: lab-deps ## the dashboard's queries on a lab with a migration an
 	QUORATE_PROMETHEUS=$(or $(PROMETHEUS),prometheus) $(GO) test -count=1 -v -timeout 20m ./test/e2e -run TestDashboardOnALab
 
 .PHONY: test-slowness
-test-slowness: lab-deps ## causes of slowness on a lab, and their history after the loss of a node: 7 minutes
+test-slowness: lab-deps ## causes of slowness on a lab, and their history after the loss of a node: 5 minutes
 	QUORATE_SLOWNESS=1 $(GO) test -count=1 -v -timeout 30m ./test/e2e -run TestSlownessOnALab
 
 .PHONY: test-systemd

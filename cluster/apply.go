@@ -20,6 +20,7 @@ var appliers = [...]func(*Database, *pb.Command) *pb.Result{
 	(*Database).applyTrust,
 	(*Database).applyAccount,
 	(*Database).applySession,
+	(*Database).applySubmission,
 	(*Database).applyAffinity,
 	(*Database).applyBackup,
 	(*Database).applyCheckpoint,

@@ -225,6 +225,8 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return nil, false
 	case *pb.Command_AccountSignIn, *pb.Command_AccountRecheck, *pb.Command_SessionsSeen, *pb.Command_AccessEnd:
 		return nil, false
+	case *pb.Command_SubmissionBegin, *pb.Command_SubmissionEnd:
+		return nil, false
 	case *pb.Command_GroupTags, *pb.Command_GroupGuest, *pb.Command_BackupChecked, *pb.Command_BackupReport:
 		return nil, false
 	case *pb.Command_ChecksReport, *pb.Command_ChecksAge, *pb.Command_ReplicaChecks, *pb.Command_Acknowledge, *pb.Command_ProblemsAnnounce:

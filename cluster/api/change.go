@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"quorate/internal/vmsetting"
+
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
@@ -80,6 +82,9 @@ func (h *API) changeVM(ctx context.Context, m *member.Member, r *apipb.VmChangeR
 		if res.Saved, err = savedForChange(ctx, m, r); err != nil {
 			return err
 		}
+		if err := checkExpected(r, folder); err != nil {
+			return err
+		}
 		if err := h.checkAddedFile(ctx, m, folder, c); err != nil {
 			return err
 		}
@@ -99,6 +104,21 @@ func (h *API) changeVM(ctx context.Context, m *member.Member, r *apipb.VmChangeR
 		noteTags(ctx, m, name, tags.All)
 	}
 	return res, err
+}
+
+// checkExpected refuses a change that is based on settings which the VM no longer has.
+func checkExpected(r *apipb.VmChangeRequest, folder string) error {
+	if r.Expected == nil {
+		return nil
+	}
+	s, err := vm.Load(folder)
+	if err != nil {
+		return err
+	}
+	if key := vmsetting.Read(r.Expected).FirstUnlike(vmsetting.Of(s)); key != "" {
+		return connect.NewError(connect.CodeAborted, catalog.SettingConflict.Err(key, r.Name))
+	}
+	return nil
 }
 
 // checkAddedFile refuses an existing file whose base images only root may give to a VM. A guest may have written the file's header.

@@ -46,6 +46,7 @@ type Client struct {
 	History   apipbconnect.HistoryServiceClient
 	Record    apipbconnect.RecordServiceClient
 	Removals  apipbconnect.RemovalServiceClient
+	Space     apipbconnect.SpaceServiceClient
 	Uploads   apipbconnect.UploadServiceClient
 
 	transports []*http.Transport
@@ -104,6 +105,7 @@ func newClient(rt http.RoundTripper, url string, transports ...*http.Transport) 
 		Failovers: apipbconnect.NewFailoverServiceClient(h, url),
 		Notify:    apipbconnect.NewNotificationServiceClient(h, url),
 		Quotas:    apipbconnect.NewQuotaServiceClient(h, url),
+		Space:     apipbconnect.NewSpaceServiceClient(h, url),
 		History:   apipbconnect.NewHistoryServiceClient(h, url),
 		Record:    apipbconnect.NewRecordServiceClient(h, url),
 		Removals:  apipbconnect.NewRemovalServiceClient(h, url),

@@ -179,6 +179,7 @@ var pagesOfCalls = map[string]string{
 	"ConfigList":            "/account",
 	"TrustShow":             "/settings",
 	"VmInventory":           "/machines",
+	"VolumeContents":        "/volume",
 	"History":               "/machine",
 	"Slowness":              "/machine",
 	"VmUsage":               "/machines",

@@ -17,9 +17,13 @@ import (
 
 // BenchmarkPages opens pages for 64 nodes and 4,000 VMs in Chromium. It reports the time to first paint and
 // the cost of an update: script, style and layout, and the CPU time of these and of painting. In the summary
-// a node fails; in the list all rows change.
+// a node fails; in the list all rows change, and the page with the charts of a year becomes that of another VM.
 func BenchmarkPages(b *testing.B) {
-	for _, test := range []struct{ name, path, other string }{{"summary", "/", "/"}, {"machines", "/machines", "/machines?from=2000"}} {
+	for _, test := range []struct{ name, path, other string }{
+		{"summary", "/", "/"},
+		{"machines", "/machines", "/machines?from=2000"},
+		{"year", "/machine?name=vm-0612&range=year", "/machine?name=vm-0613&range=year"},
+	} {
 		b.Run(test.name, func(b *testing.B) {
 			c, s := serve(b, annotatedFake(&fake{large: 62, plain: true}))
 			k := sign(secret, session{User: "anna", Ends: time.Now().Add(time.Hour).Unix()})

@@ -105,13 +105,13 @@ func TestKeyboardAndUpdates(t *testing.T) {
 		`document.activeElement.value === "vm-0612" && location.search.includes("vm-0612") && document.title.includes("· 1 of 4007")`)
 	tabTo := func(text string) {
 		t.Helper()
-		for range 30 {
+		for range 40 {
 			b.Keys(kb.Tab)
 			if b.Run(`document.activeElement.textContent`) == text {
 				return
 			}
 		}
-		t.Fatalf("30 presses of Tab did not focus %q", text)
+		t.Fatalf("40 presses of Tab did not focus %q", text)
 	}
 	tabTo("vm-0612")
 	b.Keys(kb.Enter)

@@ -76,6 +76,8 @@ func withoutManner(m protoreflect.Message) {
 		switch {
 		case f.Name() == "wait": // a button returns at once, and a command shows the progress
 			m.Clear(f)
+		case f.Name() == "expected": // a form has shown values, and a command has not read any
+			m.Clear(f)
 		case f.Name() == "if_fits": // the console asks before it overcommits a node, and a command warns
 			m.Clear(f)
 		case f.Name() == "callers_time_zone": // the default of a time zone that the forms always send
@@ -482,7 +484,7 @@ func TestPagesShowTheirOwnCommands(t *testing.T) {
 			if !strings.HasPrefix(link, "/wizard") && !strings.Contains(link, "sort=") {
 				kind = link
 			}
-			if isNew(kind) {
+			if isNew(kind) && !strings.HasPrefix(link, "/help") { // package test checks the commands of the manual
 				todo = append(todo, link)
 			}
 		}

@@ -51,6 +51,7 @@ var moreForms = [][2]string{
 	{"checkpoint&name=vWS08-DC01", ""},
 	{"vm-checkpoint-rename&name=vWS08-SQL01", "new-name=tested"},
 	{"vm-clone&name=it's+off", "new-name=shop&address=192.0.2.10/24"},
+	{"vm-clone&name=" + fakeTemplate, "new-name=web09&count=2"},
 	{"vm-template&name=" + fakeTemplate, ""},
 	{"vm-remove&name=vWS08-WEB01", ""},
 	{"vm-remove&name=saved", ""},

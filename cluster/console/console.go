@@ -18,6 +18,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"quorate/cluster/internal/submission"
+
 	"go.uber.org/zap"
 
 	"quorate/cluster/access"
@@ -59,6 +61,8 @@ type Config struct {
 	SignIn signin.Authenticator
 	// Record gets the sign-ins by code, and the sign-outs. It is optional.
 	Record interface{ Add(*apipb.RecordEntry) }
+	// Submissions keeps several nodes from executing the same form. It is optional.
+	Submissions submission.Book
 }
 
 // Console is the console of one node.
@@ -84,7 +88,7 @@ func New(c Config) (*Console, error) {
 	var err error
 	console.server, err = ui.NewServer(ui.Host{
 		Node: c.Node, Log: c.Log, Files: files, Services: func() http.Handler { return console.Cluster.Services() },
-		Authenticate: console.authenticate, NoteActivity: console.noteActivity,
+		Authenticate: console.authenticate, NoteActivity: console.noteActivity, Submissions: c.Submissions,
 	}, console.sections()...)
 	if c.Dir != "" {
 		if err := console.ended.load(filepath.Join(c.Dir, endedFile)); err != nil { // this error must not prevent the node from starting

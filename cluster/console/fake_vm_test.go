@@ -58,6 +58,7 @@ func recordAndReply[R any](f *fake, request proto.Message, response *R) (*connec
 
 func (f *fake) handleVMServices(m *http.ServeMux, option connect.HandlerOption) {
 	m.Handle(apipbconnect.NewInventoryServiceHandler(f, option))
+	m.Handle(apipbconnect.NewSpaceServiceHandler(f, option))
 	m.Handle(apipbconnect.NewUploadServiceHandler(f, option))
 }
 

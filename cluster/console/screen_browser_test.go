@@ -69,6 +69,15 @@ func TestScreenInABrowser(t *testing.T) {
 	b.Keys(kb.Enter)
 	line(greeting)
 
+	b.Run(`window.notReloaded = true; ""`)
+	b.Press("Reset…")
+	b.Run(`document.querySelector(".ask .first").click(); ""`)
+	b.Sees("vWS08-SQL01 was told to reset.")
+	b.Until("be back in the same screen", `window.notReloaded && document.activeElement.tagName === "CANVAS"`)
+	b.Open(s.URL + "/screen?name=vWS08-SQL01&alone=yes")
+	b.Until("see only the screen", picture+` && !document.querySelector(".side").checkVisibility()`)
+	b.Shots("screen-alone")
+
 	stop() // as after a migration, the VM soon returns with new sockets
 	b.Sees("The connection has ended.")
 	boot(t, dir)

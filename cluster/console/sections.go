@@ -3,6 +3,8 @@ package console
 import (
 	"net/http"
 
+	"quorate/cluster/console/internal/pages/help"
+
 	"quorate/cluster/console/internal/pages/backups"
 	"quorate/cluster/console/internal/pages/configuration"
 	"quorate/cluster/console/internal/pages/events"
@@ -35,7 +37,7 @@ func (c *Console) sections() []ui.Section {
 		own, summary.Section, vms.Section, media.Section, placement.Section, migrations.Section, trash.Section, services.Section, nodes.Section,
 		storage.Section,
 		networks.Section, backups.Section, replicas.Section, events.Section, tasks.Section, configuration.Section, maintenance.Section,
-		users.Section, record.Section, load.Section,
+		users.Section, record.Section, load.Section, help.Section,
 	}
 }
 

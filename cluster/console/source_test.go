@@ -116,7 +116,7 @@ func TestEveryTextIsTranslated(t *testing.T) {
 var ownTables = map[string]string{
 	"panels.html": "it renders the panels", "machines.html": "its rows are selected and sorted",
 	"machine.html": "short tables within a section", "group.html": "a table that scrolls", "what_if.html": "a table that scrolls",
-	"users.html": "a table above commands that are always shown",
+	"users.html": "a table above commands that are always shown", "help.go": "the tables of the manual",
 }
 
 func TestListsArePanels(t *testing.T) {

@@ -95,6 +95,7 @@ func TestUserByTagGetsButtonsByVM(t *testing.T) {
 var (
 	shownInput  = regexp.MustCompile(`<input (?:id="f-[^"]+"|type="hidden") name="([^"]+)" value="([^"]*)"`)
 	shownChoice = regexp.MustCompile(`(?s)<select id="[^"]+" name="([^"]+)".*?<option value="([^"]*)" selected`)
+	shownTick   = regexp.MustCompile(`<input type="checkbox" name="([^"]+)" value="([^"]*)" checked`)
 	shownLines  = regexp.MustCompile(`(?s)<textarea id="[^"]+" name="([^"]+)"[^>]*>(.*?)</textarea>`)
 )
 
@@ -103,7 +104,7 @@ func filledForm(t *testing.T, b *http.Client, address, answers string) url.Value
 	t.Helper()
 	_, page := read(t, b, address)
 	form := url.Values{}
-	for _, pattern := range []*regexp.Regexp{shownInput, shownChoice, shownLines} {
+	for _, pattern := range []*regexp.Regexp{shownInput, shownChoice, shownTick, shownLines} {
 		for _, m := range pattern.FindAllStringSubmatch(page, -1) {
 			form.Set(m[1], html.UnescapeString(m[2]))
 		}
@@ -154,7 +155,10 @@ var vmFormCases = []struct{ wizard, answers, command, result, request string }{
 	{"vm-rename", "new-name=shop", "vm set NAME --name shop", "is now named shop", `new_name: "shop"`},
 	{"vm-template", "", "vm template NAME", "is a template", ``},
 	{"vm-owner", "to=WS08R2-S1", "vm move NAME --to WS08R2-S1", "is WS08R2-S1", `to: "WS08R2-S1"`},
-	{"vm-clone", "new-name=shop&hostname=s", "clone NAME shop --hostname s", "was created", `new_name: "shop" cloud_init { hostname: "s" }`},
+	{
+		"vm-clone", "new-name=shop&hostname=s&protect=", "clone NAME shop --hostname s", "was created",
+		`new_name: "shop" cloud_init { hostname: "s" }`,
+	},
 }
 
 func TestVMFormsSendOnlyWhatWasChanged(t *testing.T) {
@@ -181,6 +185,9 @@ func wantRequest(t *testing.T, f *fake, text string) {
 	got := f.vms.recorded()
 	if len(got) != 1 {
 		t.Fatalf("requests = %v, want only %s", got, text)
+	}
+	if change, is := got[0].(*apipb.VmChangeRequest); is {
+		change.Expected = nil // TestSecondTabGetsAConflict checks it
 	}
 	want := got[0].ProtoReflect().New().Interface()
 	if err := prototext.Unmarshal([]byte(text), want); err != nil || !proto.Equal(got[0], want) {
@@ -260,4 +267,28 @@ func TestSelectedVMsEachGetAResult(t *testing.T) {
 // tabPath returns the path of a tab of a VM's page.
 func tabPath(name, tab string) string {
 	return "/machine?" + url.Values{"name": {name}, "tab": {tab}}.Encode()
+}
+
+func TestSeveralClonesAreNumbered(t *testing.T) {
+	f := annotatedFake(&fake{plain: true})
+	c, s := serve(t, f)
+	b := browser(t, c, s, "anna")
+	link := "vm-clone&name=" + fakeTemplate
+	for typed, want := range map[string][]string{
+		"new-name=web&count=2":                       {"web1 … web2"},
+		"new-name=web09&count=3":                     {fakeTemplate + " web09", fakeTemplate + " web10", fakeTemplate + " web11"},
+		"new-name=vWS08-DC00&count=2":                {"vWS08-DC01 already"},
+		"new-name=web&count=2&address=192.0.2.10/24": {"the same address"},
+	} {
+		_, page := fillIn(t, b, s.URL, link, typed, "check")
+		hasAll(t, page, want...)
+	}
+}
+
+func TestChangeOfTheCDReturnsToTheScreen(t *testing.T) {
+	c, s := serve(t, annotatedFake(&fake{plain: true}))
+	b := browser(t, c, s, "anna")
+	has(t, b, s.URL+"/screen?name=vWS08-SQL01&alone=yes", "do=vm-cd&amp;from=window&amp;name=vWS08-SQL01")
+	has(t, b, s.URL+"/wizard?do=vm-cd&from=window&name=vWS08-SQL01", `href="/screen?name=vWS08-SQL01&amp;alone=yes"`)
+	has(t, browser(t, c, s, "rita"), s.URL+"/screen?name=vWS08-SQL01", "!vm-cd", "!vm-reset")
 }

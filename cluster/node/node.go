@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"quorate/cluster/internal/submission"
+
 	"go.uber.org/zap"
 
 	"quorate/cluster"
@@ -148,6 +150,7 @@ func (n *Node) Start() (err error) {
 	})
 	if n.console, err = console.New(console.Config{
 		Cluster: n.api, Node: n.opt.Name, Dir: n.opt.StateDir, Log: n.log.Named("console"), SignIn: n.signIn, Record: n.record,
+		Submissions: &submission.InDatabase{Joined: n.Joined},
 	}); err != nil {
 		return err
 	}

@@ -15,8 +15,8 @@ import (
 )
 
 type cmdCsvShow struct {
-	app    *app
-	byNode bool
+	app              *app
+	byNode, contents bool
 }
 
 func (c *cmdCsvShow) command() *cobra.Command {
@@ -26,13 +26,34 @@ func (c *cmdCsvShow) command() *cobra.Command {
 long operations waited while the coordinator changed.
 
 With --by-node it shows for each node how it accesses the volume, and why: direct, redirected,
-paused and so on. Without a name it shows all volumes.`,
+paused and so on. Without a name it shows all volumes.
+
+With --contents it shows what fills the volume, and what its thin disks promise.`,
 		Example:           "  clusterctl csv show Volume1\n  clusterctl csv show --by-node",
 		ValidArgsFunction: firstArgOnly(c.app.names(volumeNames)),
 		RunE:              c.app.once(c.run),
 	}
 	cmd.Flags().BoolVar(&c.byNode, "by-node", false, "show for each node how it accesses the volumes")
+	cmd.Flags().BoolVar(&c.contents, "contents", false, "show what fills the volume")
+	cmd.MarkFlagsMutuallyExclusive("by-node", "contents")
 	return cmd
+}
+
+func (a *app) printContents(ctx context.Context, cl *client.Client, v *apipb.VolumeInfo) error {
+	res, err := cl.Space.VolumeContents(ctx, connect.NewRequest(&apipb.VolumeContentsRequest{Volume: v.Name}))
+	if err != nil {
+		return err
+	}
+	if a.asJSON() {
+		return a.printJSON(message(res.Msg))
+	}
+	g := grid{head: table.Row{"Name", "Kind", "Used", "Checkpoints", "Promised"}}
+	for _, c := range res.Msg.Contents {
+		g.rows = append(g.rows, row(c.Name, c.Kind, formatSize(c.Used), formatSize(c.Checkpoints), formatSize(c.Promised)))
+	}
+	a.grid(g)
+	a.printf("\nThe disks of VMs promise %s, and %s has %s.\n", formatSize(res.Msg.Promised), clean(v.Name), formatSize(v.Size))
+	return nil
 }
 
 func (c *cmdCsvShow) run(ctx context.Context, cl *client.Client, args []string) error {
@@ -50,6 +71,9 @@ func (c *cmdCsvShow) run(ctx context.Context, cl *client.Client, args []string) 
 	for _, v := range s.Volumes {
 		if v.Name != name {
 			continue
+		}
+		if c.contents {
+			return c.app.printContents(ctx, cl, v)
 		}
 		if c.byNode {
 			return c.app.printByNode(byNode(s, []*apipb.VolumeInfo{v}))

@@ -68,6 +68,7 @@ func newFake(t *testing.T) *fake {
 	mux.Handle(apipbconnect.NewNodeServiceHandler(f, opt))
 	mux.Handle(apipbconnect.NewAccountServiceHandler(fakeAccounts{}, opt))
 	mux.Handle(apipbconnect.NewRecordServiceHandler(fakeRecord{}, opt))
+	mux.Handle(apipbconnect.NewSpaceServiceHandler(fakeSpace{}, opt))
 	mux.Handle(apipbconnect.NewHistoryServiceHandler(fakeHistory{}, opt))
 	mux.Handle(apipbconnect.NewRemovalServiceHandler(fakeRemovals{}, opt))
 	mux.Handle(apipbconnect.NewHealthServiceHandler(fakeHealth{}, opt))

@@ -119,6 +119,7 @@ var goldenCommands = map[string]string{
 	"csv_check":            "csv check Volume1 --repair",
 	"csv_move":             "csv move Volume1 --to s2",
 	"csv_grow":             "csv grow Volume1",
+	"csv_contents":         "csv show Volume1 --contents",
 	"csv_by_node":          "csv show --by-node",
 	"csv_maintenance":      "csv maintenance on Volume1 --stop",
 	"csv_maintenance_save": "csv maintenance on Volume1 --save",

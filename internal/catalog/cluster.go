@@ -83,6 +83,7 @@ var (
 		"create", "node add")
 	TimedOut         = phrase("timed-out", "{step}: timed out")
 	LoadJustStarted  = phrase("load-just-started", "{node} has only just started measuring its load")
+	FormWasSubmitted = phrase("form-was-submitted", "{node} has already received this form")
 	VMMovedRunAgain  = phrase("vm-moved-run-again", "{vm} has just moved to another node: run the command again")
 	TooManyAddresses = phrase("too-many-addresses",
 		"{count} addresses were given, but at most {max_addresses} are allowed at once")

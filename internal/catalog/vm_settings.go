@@ -50,8 +50,10 @@ var (
 	NICModelInvalid = refusalOf("model", "nic-model-invalid", "the model {cause}")
 	NICAmbiguous    = phrase("nic-ambiguous",
 		"several of its NICs are connected to {text}: name one by its address, as in {nics}")
-	NoNics                 = phrase("no-nics", "it has no NICs")
-	NoSuchNIC              = phrase("no-such-nic", "it has no NIC {text:q}: its NICs are {nics}")
+	NoNics          = phrase("no-nics", "it has no NICs")
+	NoSuchNIC       = phrase("no-such-nic", "it has no NIC {text:q}: its NICs are {nics}")
+	SettingConflict = phrase("setting-conflict",
+		"the setting {setting} of {vm} was changed meanwhile, so nothing was done: read the settings again, and repeat your change")
 	ChangeInvalid          = phrase("change-invalid", "the VM cannot be changed like this")
 	BusInvalid             = refusalOf("bus", "bus-invalid", "the bus {cause}")
 	AlreadyADisk           = phrase("already-a-disk", "{path} is already one of its disks")

@@ -25,8 +25,8 @@ const (
 	deletionWait = 3 * time.Second
 )
 
-// spaceOf returns the disk usage of a file or directory, in bytes. Unreadable files are ignored.
-func spaceOf(path string) (bytes int64) {
+// SpaceOf returns the disk usage of a file or directory, in bytes. Unreadable files are ignored.
+func SpaceOf(path string) (bytes int64) {
 	seen := map[uint64]bool{}
 	_ = filepath.WalkDir(path, func(path string, _ fs.DirEntry, _ error) error {
 		var st syscall.Stat_t
@@ -124,7 +124,7 @@ func (b Bin) Forget(id string) error {
 // the trash is not empty, a write to the full volume waits instead of failing.
 func (b Bin) remove(dir string) error {
 	_, before, _ := b.Space()
-	want := before + spaceOf(filepath.Join(dir, contentName+goneSuffix))
+	want := before + SpaceOf(filepath.Join(dir, contentName+goneSuffix))
 	if err := os.RemoveAll(filepath.Join(dir, contentName+goneSuffix)); err != nil {
 		return err
 	}

@@ -261,7 +261,7 @@ func (b Bin) read(id string) (e Entry, exists bool) {
 		e = Entry{Kind: Damaged, Time: info.ModTime()}
 	}
 	e.ID = id
-	e.Bytes = spaceOf(b.Content(id))
+	e.Bytes = SpaceOf(b.Content(id))
 	e.Age = b.recordedAge(id)
 	return e, b.Has(id)
 }

@@ -104,8 +104,8 @@ func TestSweepRemovesWhatCrashesLeave(t *testing.T) {
 
 func TestPutCanFailAndBeRepeated(t *testing.T) {
 	b, e := Bin{t.TempDir()}, Entry{ID: IDFor("key"), Kind: Reverted, Time: time.Now()}
-	if id, err := b.Put(e, Move(filepath.Join(b.Volume, "missing"))); id != "" || err == nil || spaceOf(b.Path()) != 0 {
-		t.Errorf("Put of a missing file = %q, %v and left %d bytes, want an error and nothing left", id, err, spaceOf(b.Path()))
+	if id, err := b.Put(e, Move(filepath.Join(b.Volume, "missing"))); id != "" || err == nil || SpaceOf(b.Path()) != 0 {
+		t.Errorf("Put of a missing file = %q, %v and left %d bytes, want an error and nothing left", id, err, SpaceOf(b.Path()))
 	}
 	discard(t, b, e)
 	if id, err := b.Put(e, func(string) error { return errors.New("it is filled twice") }); id != e.ID || err != nil {

@@ -3,6 +3,7 @@ package vmsetting
 import (
 	"iter"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 )
@@ -51,6 +52,27 @@ func (v Values) StoreIn(settings any) error {
 		field.Set(reflect.ValueOf(value).Convert(field.Type()))
 	}
 	return nil
+}
+
+// FirstUnlike returns the key of the first of these values that means something else in others, or "" if there is none.
+func (v Values) FirstUnlike(others Values) string {
+	for _, s := range Table {
+		if value, given := v[s.Key]; given && !reflect.DeepEqual(s.meaning(value), s.meaning(others[s.Key])) {
+			return s.Key
+		}
+	}
+	return ""
+}
+
+// meaning is equal for the spellings of one value, and for the same tags in any order.
+func (s Setting) meaning(value any) any {
+	if canonical, err := s.canonical(value); err == nil {
+		value = canonical
+	}
+	if tags, are := value.([]string); are {
+		return slices.Sorted(slices.Values(tags))
+	}
+	return value
 }
 
 // Respell applies a function to each Word in a *vm.Settings.

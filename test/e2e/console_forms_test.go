@@ -130,7 +130,7 @@ func (c webConsole) deletedVMComesBack(target string) {
 	s.Must("s1", "vm", "add", "old")
 	c.submit(
 		consoleForm{"target&target=nas", []string{"Bandwidth", "100 MB/s"}, "nas was changed."},
-		consoleForm{"schedule", []string{"old", "yes"}, "The schedule default was saved."})
+		consoleForm{"schedule", []string{"old", "yes", "Window", ""}, "The schedule default was saved."})
 	b.Sees("1 of 2 VMs has a backup.")
 	c.submit(consoleForm{"schedule-remove&schedule=default", nil, "default was removed."})
 	for _, from := range []struct{ page, says string }{{"trash", "old was restored."}, {"points", "old was restored, and is off."}} {

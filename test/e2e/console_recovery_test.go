@@ -44,7 +44,9 @@ func TestWebConsoleRecovery(t *testing.T) {
 
 func (c webConsole) scheduleVerifies() {
 	c.submit(consoleForm{
-		"schedule", []string{"Verify every", "7d", "Also start a copy", "yes", "Text that shows", "tick"}, "The schedule default was saved.",
+		"schedule",
+		[]string{"Window", "", "Verify every", "7d", "Also start a copy", "yes", "Text that shows", "tick"},
+		"The schedule default was saved.",
 	})
 	c.s.Eventually("the restore point is verified", func() error {
 		if report := c.s.Must("s1", "backup", "report"); !strings.Contains(report, "is intact and boots") {

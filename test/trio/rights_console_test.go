@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -119,9 +120,14 @@ func (c tenants) tryEverything(v visitor, who string, addresses []string, forms 
 	}
 }
 
-// checkHides checks that a page has none of the hidden texts, except in the names that the request itself has.
+var manualText = regexp.MustCompile(`(?s)<article class="part" lang="en">.*</article>`)
+
+// checkHides checks that a page has none of the hidden texts, except in the names that the request itself has, and in the manual.
 func (c tenants) checkHides(who, request, page string, hidden ...string) {
 	c.t.Helper()
+	if strings.HasPrefix(request, "/help") {
+		page = manualText.ReplaceAllString(page, "")
+	}
 	for _, name := range []string{ownVM, foreignVM, deletedVM, foreignService, foreignTag, foreignCheckpoint, foreignDescription} {
 		if strings.Contains(request, name) {
 			page = strings.ReplaceAll(page, name, "")

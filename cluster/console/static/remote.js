@@ -77,3 +77,26 @@ find("#full", HTMLButtonElement).addEventListener("click", async () => {
   const keyboard = /** @type {{ keyboard?: { lock(): Promise<void> } }} */ (navigator).keyboard
   await keyboard?.lock()
 })
+
+document.querySelector("#own-window")?.addEventListener("click", () => {
+  const address = new URL(location.href)
+  address.searchParams.set("alone", "yes")
+  open(address, address.href, "popup,width=1100,height=950")
+})
+
+// A reset must not reload the page: "Press any key to boot from CD" is over before the screen would be back.
+document.addEventListener("submit", async event => {
+  const form = event.target, said = find(".said", HTMLElement)
+  if (!(form instanceof HTMLFormElement) || form.getAttribute("action") !== "/do" || event.defaultPrevented) return
+  event.preventDefault()
+  for (const question of form.querySelectorAll("[popover]")) if (question instanceof HTMLElement) question.hidePopover()
+  view.focus({ preventScroll: true })
+  const body = new URLSearchParams([...new FormData(form)].map(([name, value]) => [name, String(value)]))
+  try {
+    const response = await fetch("/do", { method: "POST", body })
+    const page = new DOMParser().parseFromString(await response.text(), "text/html")
+    said.textContent = page.querySelector(".said")?.textContent ?? part.dataset.over ?? ""
+  } catch {
+    said.textContent = part.dataset.lost ?? ""
+  }
+})

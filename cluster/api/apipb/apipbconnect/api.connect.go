@@ -43,6 +43,8 @@ const (
 	RemovalServiceName = "quorate.api.v1.RemovalService"
 	// HealthServiceName is the fully-qualified name of the HealthService service.
 	HealthServiceName = "quorate.api.v1.HealthService"
+	// SpaceServiceName is the fully-qualified name of the SpaceService service.
+	SpaceServiceName = "quorate.api.v1.SpaceService"
 	// HistoryServiceName is the fully-qualified name of the HistoryService service.
 	HistoryServiceName = "quorate.api.v1.HistoryService"
 	// RecordServiceName is the fully-qualified name of the RecordService service.
@@ -657,6 +659,9 @@ const (
 	// HealthServiceProblemUnacknowledgeProcedure is the fully-qualified name of the HealthService's
 	// ProblemUnacknowledge RPC.
 	HealthServiceProblemUnacknowledgeProcedure = "/quorate.api.v1.HealthService/ProblemUnacknowledge"
+	// SpaceServiceVolumeContentsProcedure is the fully-qualified name of the SpaceService's
+	// VolumeContents RPC.
+	SpaceServiceVolumeContentsProcedure = "/quorate.api.v1.SpaceService/VolumeContents"
 	// HistoryServiceHistoryProcedure is the fully-qualified name of the HistoryService's History RPC.
 	HistoryServiceHistoryProcedure = "/quorate.api.v1.HistoryService/History"
 	// HistoryServiceSlownessProcedure is the fully-qualified name of the HistoryService's Slowness RPC.
@@ -7403,6 +7408,78 @@ func (UnimplementedHealthServiceHandler) ProblemAcknowledge(context.Context, *co
 
 func (UnimplementedHealthServiceHandler) ProblemUnacknowledge(context.Context, *connect.Request[apipb.ProblemUnacknowledgeRequest]) (*connect.Response[apipb.ProblemUnacknowledgeResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.HealthService.ProblemUnacknowledge is not implemented"))
+}
+
+// SpaceServiceClient is a client for the quorate.api.v1.SpaceService service.
+type SpaceServiceClient interface {
+	// VolumeContents adds up the files of a volume, by what they belong to.
+	VolumeContents(context.Context, *connect.Request[apipb.VolumeContentsRequest]) (*connect.Response[apipb.VolumeContentsResponse], error)
+}
+
+// NewSpaceServiceClient constructs a client for the quorate.api.v1.SpaceService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewSpaceServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) SpaceServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	spaceServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("SpaceService").Methods()
+	return &spaceServiceClient{
+		volumeContents: connect.NewClient[apipb.VolumeContentsRequest, apipb.VolumeContentsResponse](
+			httpClient,
+			baseURL+SpaceServiceVolumeContentsProcedure,
+			connect.WithSchema(spaceServiceMethods.ByName("VolumeContents")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// spaceServiceClient implements SpaceServiceClient.
+type spaceServiceClient struct {
+	volumeContents *connect.Client[apipb.VolumeContentsRequest, apipb.VolumeContentsResponse]
+}
+
+// VolumeContents calls quorate.api.v1.SpaceService.VolumeContents.
+func (c *spaceServiceClient) VolumeContents(ctx context.Context, req *connect.Request[apipb.VolumeContentsRequest]) (*connect.Response[apipb.VolumeContentsResponse], error) {
+	return c.volumeContents.CallUnary(ctx, req)
+}
+
+// SpaceServiceHandler is an implementation of the quorate.api.v1.SpaceService service.
+type SpaceServiceHandler interface {
+	// VolumeContents adds up the files of a volume, by what they belong to.
+	VolumeContents(context.Context, *connect.Request[apipb.VolumeContentsRequest]) (*connect.Response[apipb.VolumeContentsResponse], error)
+}
+
+// NewSpaceServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewSpaceServiceHandler(svc SpaceServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	spaceServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("SpaceService").Methods()
+	spaceServiceVolumeContentsHandler := connect.NewUnaryHandler(
+		SpaceServiceVolumeContentsProcedure,
+		svc.VolumeContents,
+		connect.WithSchema(spaceServiceMethods.ByName("VolumeContents")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/quorate.api.v1.SpaceService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case SpaceServiceVolumeContentsProcedure:
+			spaceServiceVolumeContentsHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedSpaceServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedSpaceServiceHandler struct{}
+
+func (UnimplementedSpaceServiceHandler) VolumeContents(context.Context, *connect.Request[apipb.VolumeContentsRequest]) (*connect.Response[apipb.VolumeContentsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.SpaceService.VolumeContents is not implemented"))
 }
 
 // HistoryServiceClient is a client for the quorate.api.v1.HistoryService service.

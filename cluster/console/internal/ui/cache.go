@@ -63,6 +63,14 @@ func Cached[T any](s *Server, u User, name string, fetch func(context.Context, S
 	return Reading[T]{value, r.Err, r.Known, r.Late}
 }
 
+// CachedCostly is Cached for a costly fetch.
+func CachedCostly[T any](s *Server, u User, name string, fetch func(context.Context) (T, error)) Reading[T] {
+	key := cacheKey{result: reflect.TypeFor[T](), name: u.rightsKey() + name, costly: true}
+	r := s.cache.get(key, func(ctx context.Context) (any, error) { return fetch(ctx) })
+	value, _ := r.Value.(T) // the zero value before the first result
+	return Reading[T]{value, r.Err, r.Known, r.Late}
+}
+
 // CachedForAll returns the latest result of a costly fetch that all users share, or the zero value if there is none. The caller
 // must show only the part that its user may see.
 func CachedForAll[T any](s *Server, fetch func(context.Context) T) T {

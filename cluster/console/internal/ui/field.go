@@ -25,7 +25,10 @@ type Field struct {
 	//   - secret, secret-lines: asked for in the last step only, so that no page or link has to carry the value
 	//   - hidden: the subject of the form, or its state when the form was rendered
 	//   - heading: Label begins a group of fields
-	Kind     string
+	//   - links: Options lead to other pages
+	Kind string
+	// Picker names the controls that replace a text in a browser with scripts, if they can show its value. See pickers.html.
+	Picker   string
 	Options  []Option
 	Values   []string
 	Min, Max int64 // a Max of 0 means no limit
@@ -50,7 +53,7 @@ func (f Field) Selected(value string) bool {
 
 // StandsFor reports whether the user sets with this field what a flag of clusterctl sets.
 func (f Field) StandsFor(flag string) bool {
-	return f.Label != "" && f.Kind != "heading" && flag != "" && flag == cmp.Or(f.Flag, strings.ReplaceAll(f.Name, "_", "-"))
+	return f.Label != "" && f.Name != "" && flag != "" && flag == cmp.Or(f.Flag, strings.ReplaceAll(f.Name, "_", "-"))
 }
 
 // IsSecret reports whether no page or link may carry the value.
@@ -60,6 +63,9 @@ func (f Field) IsSecret() bool { return f.Kind == "secret" || f.Kind == "secret-
 func (f Field) Offers(value string) bool {
 	return slices.ContainsFunc(f.Options, func(o Option) bool { return o.Value == value })
 }
+
+// LacksItsChoice reports whether the user has chosen an option that is gone. A browser would select the first one instead.
+func (f Field) LacksItsChoice() bool { return f.Value != "" && !f.Offers(f.Value) }
 
 // fill replaces the default with what the user gave. A browser omits boxes that are not ticked, so their absence
 // from a submitted form means "no".
@@ -195,7 +201,7 @@ func Carrying(names ...string) func(Request, Input) ([]Field, error) {
 
 // DurationField turns a field into a duration with a default in milliseconds. A default of 0 leaves it empty.
 func DurationField(f Field, ms int64) Field {
-	f.Kind = "duration"
+	f.Kind, f.Picker = "duration", "duration"
 	if ms > 0 {
 		f.Value = DurationValue(ms)
 	}

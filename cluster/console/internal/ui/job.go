@@ -29,8 +29,8 @@ const (
 	quickJob = 1500 * time.Millisecond
 )
 
-// job is an operation that a form started. It continues even if no page is open. Other nodes do not know the
-// job and show only its effects.
+// job is an operation that a form started. It continues even if no page is open. Other nodes know only that it
+// has begun, and the sentence of its result.
 type job struct {
 	ID      string // ID of the form that started the job
 	user    string
@@ -140,16 +140,17 @@ func (s *Server) begin(j *job, u User, do Work) (*job, error) {
 	j.cancel = cancel
 	go func() {
 		defer cancel()
-		end, err := do(ctx, s.Client(u), j.setStep)
+		end, err := s.once(ctx, j, u, do)
 		if err != nil && errors.Is(ctx.Err(), context.Canceled) {
 			err = i18n.Fault("you have cancelled it")
 		}
 		s.Log.Info("console task finished", zap.String("user", u.Name), zap.String("task", j.Title), zap.Error(err))
 		s.forgetCaches()
 		j.mu.Lock()
-		defer j.mu.Unlock()
 		j.end, j.err = &end, err
+		j.mu.Unlock()
 		close(j.Done)
+		s.publish(context.Background(), j)
 	}()
 	return j, nil
 }
@@ -193,12 +194,14 @@ func (j *job) Failure() error {
 	return j.err
 }
 
+func jobPath(form string) string { return "/job?id=" + url.QueryEscape(form) }
+
 // toJob redirects to the page of a job. If the job has succeeded and one sentence says it all, it redirects to the
 // page on which the user started.
 func (s *Server) toJob(w http.ResponseWriter, r *http.Request, j *job) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	to := "/job?id=" + url.QueryEscape(j.ID)
+	to := jobPath(j.ID)
 	end := j.end
 	if j.back != "" && end != nil && j.err == nil && !end.ShowsPage && end.Report == nil && len(end.Facts)+len(end.Next) == 0 {
 		SetResultCookie(w, end.Text.In(i18n.LanguageOf(r)))

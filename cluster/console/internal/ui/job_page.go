@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"quorate/cluster/console/internal/i18n"
 )
@@ -18,8 +19,8 @@ type jobView struct {
 // jobPage renders the progress of a job and finally its result.
 func jobPage(a Request) error {
 	j := a.Server.Jobs.Of(a.User, a.Query.Get("id"))
-	if j == nil {
-		return i18n.Fault("this node does not know the task: if another node started it, the other pages show its effect")
+	if j == nil || errors.Is(j.Failure(), errSubmitted) {
+		return showSubmission(a, a.Query.Get("id"))
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()

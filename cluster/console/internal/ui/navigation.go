@@ -15,6 +15,8 @@ type place struct {
 	opens func(Page) bool // nil if every user may open the page
 	// below lists the pages that belong to this one, such as the page of one item of a list.
 	below []string
+	// help is the page of the manual for this subject, with an optional anchor.
+	help string
 }
 
 // sections lists the places by section. The first place that a user can open leads to its section.
@@ -23,43 +25,45 @@ var sections = []struct {
 	icon   string
 	places []place
 }{
-	{i18n.Say("Summary"), "summary", []place{{path: "/", name: i18n.Say("Summary"), below: []string{"/promises"}}}},
+	{i18n.Say("Summary"), "summary", []place{{path: "/", help: "health", name: i18n.Say("Summary"), below: []string{"/promises"}}}},
 	{i18n.Say("VMs"), "vms", []place{
-		{path: "/machines", name: i18n.Say("VMs"), below: []string{"/machine", "/screen", "/serial"}},
-		{path: "/media", name: i18n.Say("Media")},
-		{path: "/placement", name: i18n.Say("Placement"), opens: Page.ReadsCluster},
-		{path: "/migrations", name: i18n.Say("Migrations")},
-		{path: "/trash", name: i18n.Say("Trash")},
+		{path: "/machines", help: "console-vms", name: i18n.Say("VMs"), below: []string{"/machine", "/screen", "/serial"}},
+		{path: "/media", help: "media", name: i18n.Say("Media")},
+		{path: "/placement", help: "placement", name: i18n.Say("Placement"), opens: Page.ReadsCluster},
+		{path: "/migrations", help: "live-migration", name: i18n.Say("Migrations")},
+		{path: "/trash", help: "trash", name: i18n.Say("Trash")},
 	}},
 	{i18n.Say("Services"), "service", []place{
-		{path: "/groups", name: i18n.Say("Services"), opens: Page.ReadsCluster, below: []string{"/group"}},
+		{path: "/groups", help: "groups", name: i18n.Say("Services"), opens: Page.ReadsCluster, below: []string{"/group"}},
 	}},
 	{i18n.Say("Nodes"), "node", []place{
-		{path: "/nodes", name: i18n.Say("Nodes"), opens: Page.ReadsCluster, below: []string{"/node"}},
-		{path: "/fencing", name: i18n.Say("Fencing"), opens: Page.ReadsCluster},
+		{path: "/nodes", help: "maintenance", name: i18n.Say("Nodes"), opens: Page.ReadsCluster, below: []string{"/node"}},
+		{path: "/fencing", help: "failures#fence-agents", name: i18n.Say("Fencing"), opens: Page.ReadsCluster},
 	}},
 	{i18n.Say("Storage"), "volume", []place{
-		{path: "/storage", name: i18n.Say("Storage"), opens: Page.ReadsCluster, below: []string{"/volume"}},
-		{path: "/san", name: i18n.Say("SAN"), opens: Page.ReadsCluster},
+		{path: "/storage", help: "storage", name: i18n.Say("Storage"), opens: Page.ReadsCluster, below: []string{"/volume"}},
+		{path: "/san", help: "san", name: i18n.Say("SAN"), opens: Page.ReadsCluster},
 	}},
-	{i18n.Say("Networks"), "network", []place{{path: "/networks", name: i18n.Say("Networks"), opens: Page.ReadsCluster}}},
+	{i18n.Say("Networks"), "network", []place{
+		{path: "/networks", help: "vm-networks", name: i18n.Say("Networks"), opens: Page.ReadsCluster},
+	}},
 	{i18n.Say("Backups"), "backup", []place{
-		{path: "/backups", name: i18n.Say("Backups")},
-		{path: "/points", name: i18n.Say("Restore points")},
-		{path: "/replicas", name: i18n.Say("Replicas"), below: []string{"/replica"}},
+		{path: "/backups", help: "backup", name: i18n.Say("Backups")},
+		{path: "/points", help: "backup", name: i18n.Say("Restore points")},
+		{path: "/replicas", help: "replica", name: i18n.Say("Replicas"), below: []string{"/replica"}},
 	}},
 	{i18n.Say("Events"), "events", []place{
-		{path: "/events", name: i18n.Say("Events"), below: []string{"/event"}},
-		{path: "/record", name: i18n.Say("Record")},
-		{path: "/tasks", name: i18n.Say("Tasks"), below: []string{"/job"}},
-		{path: "/failovers", name: i18n.Say("Failovers"), opens: Page.ReadsCluster, below: []string{"/failover"}},
-		{path: "/notifications", name: i18n.Say("Notifications"), opens: Page.ReadsCluster},
-		{path: "/record-settings", name: i18n.Say("Retention and syslog"), opens: Page.ReadsCluster},
+		{path: "/events", help: "monitoring", name: i18n.Say("Events"), below: []string{"/event"}},
+		{path: "/record", help: "record", name: i18n.Say("Record")},
+		{path: "/tasks", help: "tasks", name: i18n.Say("Tasks"), below: []string{"/job"}},
+		{path: "/failovers", help: "failures", name: i18n.Say("Failovers"), opens: Page.ReadsCluster, below: []string{"/failover"}},
+		{path: "/notifications", help: "monitoring", name: i18n.Say("Notifications"), opens: Page.ReadsCluster},
+		{path: "/record-settings", help: "record", name: i18n.Say("Retention and syslog"), opens: Page.ReadsCluster},
 	}},
 	{i18n.Say("Cluster"), "settings", []place{
-		{path: "/settings", name: i18n.Say("Settings"), opens: Page.ReadsCluster},
-		{path: "/maintenance", name: i18n.Say("Maintenance"), opens: Page.ReadsCluster, below: []string{"/what-if"}},
-		{path: "/users", name: i18n.Say("Users"), opens: Page.Administers, below: []string{"/user"}},
+		{path: "/settings", help: "quorum", name: i18n.Say("Settings"), opens: Page.ReadsCluster},
+		{path: "/maintenance", help: "maintenance", name: i18n.Say("Maintenance"), opens: Page.ReadsCluster, below: []string{"/what-if"}},
+		{path: "/users", help: "accounts", name: i18n.Say("Users"), opens: Page.Administers, below: []string{"/user"}},
 	}},
 }
 
@@ -95,6 +99,19 @@ func (p Page) Navigation() (out []MenuItem) {
 		}
 	}
 	return out
+}
+
+// HelpPath returns the page of the manual for the subject of this page.
+func (p Page) HelpPath() string {
+	here, _, _ := strings.Cut(cmp.Or(p.section, p.Path), "?")
+	for _, s := range sections {
+		for _, to := range s.places {
+			if to.path == here || slices.Contains(to.below, here) {
+				return "/help?page=" + to.help
+			}
+		}
+	}
+	return "/help?page=console"
 }
 
 // mayOpen reports whether the user may open a page. A page that is in no section checks that itself.

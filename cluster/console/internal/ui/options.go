@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"slices"
 
 	"quorate/cluster"
@@ -115,3 +116,11 @@ func VolumesOf(a Request) (out []Option) {
 
 // ErrNoVolume refuses a form that needs a volume.
 var ErrNoVolume = i18n.Fault("there is no shared volume that is online: add one under Storage")
+
+// FailbackField asks when a VM or a service returns to its preferred node.
+func (p Page) FailbackField(current string) Field {
+	return Field{
+		Name: "failback", Label: "Failback", Kind: "text", Picker: "hours", Must: true, Value: cmp.Or(current, "never"),
+		Options: []Option{{Value: "never", Text: p.T("never")}, {Value: "at-once", Text: p.T("immediately")}},
+	}
+}

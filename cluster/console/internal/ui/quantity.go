@@ -1,9 +1,12 @@
 package ui
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
+
+	"quorate/resources/vm"
 
 	"quorate/cluster/console/internal/i18n"
 	"quorate/internal/quantity"
@@ -99,3 +102,19 @@ func ExactSize(bytes int64) string {
 	}
 	return fmt.Sprint(bytes, "B")
 }
+
+// DecimalSize returns the size of a disk that was made from whole GB or TB, as in "5 TB", and otherwise "".
+func DecimalSize(bytes int64) string {
+	const gigabyte = 1_000_000_000
+	gigabytes := bytes / gigabyte
+	switch {
+	case gigabytes == 0 || bytes%(1<<30) == 0 || vm.DiskSize(gigabytes*gigabyte) != vm.DiskSize(bytes):
+		return ""
+	case gigabytes%1000 == 0:
+		return fmt.Sprint(gigabytes/1000, " TB")
+	}
+	return fmt.Sprint(gigabytes, " GB")
+}
+
+// DiskSizeText describes the size of a disk in the kind of unit in which it was typed.
+func DiskSizeText(bytes int64) string { return cmp.Or(DecimalSize(bytes), quantity.Text(bytes)) }

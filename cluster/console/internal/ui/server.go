@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"quorate/cluster/internal/submission"
+
 	"go.uber.org/zap"
 	"golang.org/x/sync/singleflight"
 
@@ -49,6 +51,8 @@ type Host struct {
 	NoteActivity func(*http.Request)
 	// Files has the directory static.
 	Files fs.FS
+	// Submissions is nil if the nodes do not share their forms.
+	Submissions submission.Book
 }
 
 // Server serves the pages, forms and buttons of the sections to users who are signed in.

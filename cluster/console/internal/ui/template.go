@@ -14,7 +14,7 @@ var sharedTemplates embed.FS
 var jobSection = Section{
 	Views:     map[string]View{"/job": {File: "job.html", Build: jobPage, Personal: true}},
 	Wizards:   map[string]Wizard{"job-cancel": cancelJob},
-	Templates: sharedTemplates, Functions: functions,
+	Templates: sharedTemplates, Functions: functions, Sample: endSubmissions,
 }
 
 // continuation matches a line break with the tabs that follow it. A line of a template that begins with a tab continues the

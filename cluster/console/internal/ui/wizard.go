@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -22,6 +23,8 @@ type Wizard struct {
 	ByTag bool
 	// AtOnce applies a harmless change without a confirmation. The plan is shown only on request.
 	AtOnce bool
+	// Edits means that the fields begin with the cluster's current settings. See mergeChanges.
+	Edits bool
 	// Cancellable means that the job can be ended at any time without leaving anything behind. Other jobs are
 	// cancelled through their tasks in the cluster.
 	Cancellable bool
@@ -43,8 +46,10 @@ type Plan struct {
 	PointMs int64 // time of the restore point concerned, or 0
 	Facts   []Fact
 	Warning string
-	Command Command
-	Run     Work
+	// MustBeSeen shows the plan, with its warning, also in a form that is applied at once.
+	MustBeSeen bool
+	Command    Command
+	Run        Work
 }
 
 // Fact is a text with its name, in a plan or a result.
@@ -116,17 +121,22 @@ func (s *Server) wizardPage(w http.ResponseWriter, r *http.Request, u User) {
 	confirmed := r.Method == http.MethodPost && step == "do" && !v.OnlyRoot
 	j := s.Jobs.Of(u, v.Form)
 	if !confirmed || j == nil {
-		// Check the confirmed plan again. This detects that another node executed it before failing.
-		if err := s.ask(r, z, &p, v, in, r.Method == http.MethodPost && step != "change"); err != nil {
+		err := s.ask(r, z, &p, v, in, r.Method == http.MethodPost && step != "change")
+		j = s.Jobs.Of(u, v.Form) // the other request of a double click may have started the job meanwhile
+		// The effects of the same form on another node may be why it is refused here.
+		if confirmed && j == nil && (err != nil || v.Fault != "") && s.submittedElsewhere(r.Context(), u, v.Form) != nil {
+			http.Redirect(w, r, jobPath(v.Form), http.StatusSeeOther)
+			return
+		}
+		if err != nil {
 			s.RenderError(w, p, err)
 			return
 		}
-		j = s.Jobs.Of(u, v.Form) // the other request of a double click may have started the job meanwhile
 	}
 	if failed := s.Jobs.Of(u, in.Get("failed")); failed != nil && failed.Failure() != nil && v.Plan == nil && v.Fault == "" {
 		v.refuse(&p, failed.Failure())
 	}
-	if confirmed && j == nil && v.Plan != nil && v.Fault == "" {
+	if confirmed && j == nil && v.Plan != nil && v.Fault == "" && (!v.Plan.MustBeSeen || in.Ticked("seen")) {
 		var err error
 		if j, err = s.beginPlan(z, v, u); err != nil {
 			v.refuse(&p, err)
@@ -135,7 +145,7 @@ func (s *Server) wizardPage(w http.ResponseWriter, r *http.Request, u User) {
 	if confirmed && j != nil {
 		j.awaitBriefly(r.Context())
 		err := j.Failure()
-		if err == nil || !z.AtOnce || v.Plan == nil {
+		if err == nil || !z.AtOnce || v.Plan == nil || errors.Is(err, errSubmitted) {
 			s.toJob(w, r, j)
 			return
 		}
@@ -196,7 +206,14 @@ func (z Wizard) Step(a Request, v *WizardView, in Input, answered bool) (err err
 			url.Values(in).Set(f.Name, f.Value)
 		}
 	}
+	var conflicts map[string]string
+	if z.Edits {
+		fields, conflicts = mergeChanges(a.Page, fields, in)
+	}
 	v.arrange(fields, in, answered || in.Get("step") == "change")
+	if v.Fault = v.markEach(func(f Field) string { return conflicts[f.Name] }, v.Fields, v.Advanced); v.Fault != "" {
+		return nil
+	}
 	if !answered && !v.OnlyPlan {
 		return nil
 	}
@@ -242,10 +259,15 @@ func (v *WizardView) arrange(fields []Field, in Input, submitted bool) {
 }
 
 // check puts the error of each invalid field beside it, and returns the first one.
-func (v *WizardView) check(p *Page, in Input, parts ...[]Field) (first string) {
+func (v *WizardView) check(p *Page, in Input, parts ...[]Field) string {
+	return v.markEach(func(f Field) string { return f.refusal(p, in) }, parts...)
+}
+
+// markEach marks the fields that have a fault, and returns the first one.
+func (v *WizardView) markEach(faultOf func(Field) string, parts ...[]Field) (first string) {
 	for _, fields := range parts {
 		for i := range fields {
-			if text := fields[i].refusal(p, in); text != "" {
+			if text := faultOf(fields[i]); text != "" {
 				v.mark(&fields[i], text)
 				first = cmp.Or(first, text)
 			}

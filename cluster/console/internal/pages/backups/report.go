@@ -33,13 +33,13 @@ func reportPanel(a ui.Request) ui.Panel {
 }
 
 var setBackupReport = ui.Wizard{
-	Title: "Daily report", AtOnce: true, Back: ui.BackTo("/backups"),
+	Title: "Daily report", AtOnce: true, Edits: true, Back: ui.BackTo("/backups"),
 	Intro: "All e-mail recipients get one message a day: what was backed up, what was verified, and what has no recent restore point.",
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		r, err := ui.ReadNow(a, ui.Service.BackupReport, &apipb.BackupReportRequest{})
 		return []ui.Field{
-			{Name: "daily", Label: "Sent at", Hint: "As in 07:00. Empty: never.", Kind: "text", Value: r.GetDaily()},
-			{Name: "zone", Flag: "time-zone", Label: "Time zone", Hint: "As in Europe/Berlin. Empty: UTC.", Kind: "text", Value: r.GetTimeZone()},
+			{Name: "daily", Label: "Sent at", Hint: "Empty: never.", Kind: "text", Picker: "time", Value: r.GetDaily()},
+			{Name: "zone", Flag: "time-zone", Label: "Time zone", Kind: "text", Picker: "zone", Value: r.GetTimeZone()},
 		}, err
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {

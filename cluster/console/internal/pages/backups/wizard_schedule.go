@@ -42,7 +42,7 @@ func scheduleNamed(a ui.Request, name string) (*apipb.BackupScheduleInfo, error)
 // setSchedule changes the schedule that the field "schedule" names, or else adds one.
 var setSchedule = ui.Wizard{
 	Title: "Schedule backups", Intro: "The cluster backs up the VMs regularly, and deletes the restore points that are no longer kept.",
-	AtOnce: true, Back: ui.BackTo("/backups"), Fields: scheduleFields, Prepare: prepareSchedule,
+	AtOnce: true, Edits: true, Back: ui.BackTo("/backups"), Fields: scheduleFields, Prepare: prepareSchedule,
 }
 
 func scheduleFields(a ui.Request, in ui.Input) ([]ui.Field, error) {
@@ -60,7 +60,7 @@ func scheduleFields(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		if s == nil {
 			name.Value = "default"
 		}
-		s = &apipb.BackupScheduleInfo{Every: "1d", Keep: "7d,4w,12m"}
+		s = &apipb.BackupScheduleInfo{Every: "1d", Keep: "7d,4w,12m", Window: "22:00-06:00"}
 	case s == nil:
 		return nil, i18n.Fault("there is no schedule %q", name.Value)
 	}
@@ -76,27 +76,24 @@ func scheduleFields(a ui.Request, in ui.Input) ([]ui.Field, error) {
 	vms := ui.VMOptions(a.Status)
 	return []ui.Field{
 		name, ui.Choose(ui.Field{Name: "target", Label: "Backup target", Value: s.Target}, targets...),
-		{Name: "every", Label: "Every", Hint: "The time between two backups, as in 1d or 6h.", Kind: "text", Must: true, Value: s.Every},
+		{Name: "every", Label: "Every", Hint: "The time between two backups.", Kind: "text", Picker: "duration", Must: true, Value: s.Every},
 		{
-			Name: "keep", Label: "Keep", Kind: "text", Value: s.Keep, Must: true,
-			Hint: "7d,4w,12m keeps a restore point of each of the last 7 days, 4 weeks and 12 months. The word all keeps every one.",
+			Name: "keep", Label: "Keep", Kind: "text", Picker: "keep", Value: s.Keep, Must: true,
+			Hint: "How many restore points of each VM are kept. Without any number, all are kept.",
 		},
 		{
-			Name: "window", Label: "Window", Kind: "text", Value: strings.TrimSuffix(s.Window, "always"),
-			Hint: "Backups begin between these times, as in 22:00-05:00. Empty: at any time, and the first one now.",
+			Name: "window", Label: "Window", Kind: "text", Picker: "window", Value: strings.TrimSuffix(s.Window, "always"),
+			Hint: "Backups begin between these times. Empty: at any time, and the first one now.",
 		},
-		{
-			Name: "zone", Flag: "time-zone", Label: "Time zone", Hint: "Of the window, as in Europe/Berlin. Empty: UTC.", Kind: "text",
-			Value: s.TimeZone,
-		},
+		{Name: "zone", Flag: "time-zone", Label: "Time zone", Kind: "text", Picker: "zone", Value: s.TimeZone},
 		{
 			Name: "machines", Label: "VMs", Kind: "several", Options: vms, Values: s.Machines,
 			Hint: "If you select no VM and no tag, all VMs are backed up, also those that are added later.",
 		},
 		{Name: "tags", Label: "VMs with a tag", Kind: "several", Options: ui.NameOptions(slices.Sorted(maps.Keys(tags))), Values: s.Tags},
 		{
-			Name: "verify-every", Label: "Verify every", Kind: "text", Value: s.VerifyEvery,
-			Hint: "How often a restore point of each VM is read back and checked, as in 7d. Empty: never.",
+			Name: "verify-every", Label: "Verify every", Kind: "text", Picker: "duration", Value: s.VerifyEvery,
+			Hint: "How often a restore point of each VM is read back and checked. Empty: never.",
 		},
 		ui.Tick(ui.Field{Name: "verify-boot", Label: "Also start a copy without networks, to see that it boots"}, s.VerifyBoot),
 		{
@@ -192,7 +189,7 @@ func targetNamed(a ui.Request, name string) (*apipb.BackupTargetInfo, error) {
 
 var setTarget = ui.Wizard{
 	Title: "Change a backup target", Intro: "The limits protect the network and the target's disks.",
-	AtOnce: true, Back: ui.BackTo("/backups"),
+	AtOnce: true, Edits: true, Back: ui.BackTo("/backups"),
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		t, err := targetNamed(a, in.Get("target"))
 		return []ui.Field{

@@ -135,6 +135,7 @@ func trustPanel(a ui.Request) ui.Panel {
 }
 
 var setCluster = ui.Wizard{
+	Edits: true,
 	Title: "Change the cluster", Intro: "If you change the address, open the console at the new one afterwards.", Back: ui.BackTo("/settings"),
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		return []ui.Field{
@@ -171,7 +172,7 @@ var setCluster = ui.Wizard{
 
 var setClusterCPU = ui.Wizard{
 	Title: "CPU model of VMs", Intro: "A VM gets the model at its next start, and can migrate only to nodes that support it.",
-	AtOnce: true, Back: ui.BackTo("/settings"),
+	AtOnce: true, Edits: true, Back: ui.BackTo("/settings"),
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		res, err := ui.ReadNow(a, ui.Service.ClusterCpu, &apipb.ClusterCpuRequest{})
 		models, current := []ui.Option{{Value: "auto", Text: a.T("the best that all nodes support")}}, "auto"

@@ -15,7 +15,7 @@ import (
 
 var changeNotification = ui.Wizard{
 	Title: "Change a notification target", Intro: "For another server or URL, type the password or the token again.",
-	AtOnce: true, Back: ui.BackTo("/notifications"), Fields: changeFields, Prepare: prepareChange,
+	AtOnce: true, Edits: true, Back: ui.BackTo("/notifications"), Fields: changeFields, Prepare: prepareChange,
 }
 
 func changeFields(a ui.Request, in ui.Input) ([]ui.Field, error) {

@@ -54,7 +54,7 @@ func migrationRow(a ui.Request, u *apipb.MigrationUpdate) ui.PanelRow {
 
 var setMigrationLimits = ui.Wizard{
 	Title: "Limits of migrations", Intro: "They apply to all migrations that begin from now on.",
-	AtOnce: true, Back: ui.BackTo("/migrations"),
+	AtOnce: true, Edits: true, Back: ui.BackTo("/migrations"),
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		res, err := ui.ReadNow(a, ui.Service.MigrationSet, &apipb.MigrationSetRequest{}) // an empty request only reads
 		s := res.GetSettings()

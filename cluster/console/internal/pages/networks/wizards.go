@@ -77,7 +77,7 @@ func bridgesOfThisNode(a ui.Request) (out []ui.Option) {
 // setVirtualNetwork changes the network that the field "network" names, or else adds one.
 var setVirtualNetwork = ui.Wizard{
 	Title: "VM network", Intro: "The bridge must exist on the nodes. The cluster does not create it.", AtOnce: true,
-	Back: ui.BackTo("/networks"),
+	Edits: true, Back: ui.BackTo("/networks"),
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		name, old := ui.SubjectField(in, "network"), ui.ItemNamed(a.Status.VirtualNetworks, in.Get("network"))
 		if name.Value == "" {
@@ -89,6 +89,10 @@ var setVirtualNetwork = ui.Wizard{
 		if old.GetVlan() > 0 {
 			vlan.Value = fmt.Sprint(old.Vlan)
 		}
+		bridge := ui.Field{Name: "bridge", Label: "Bridge", Kind: "text", Options: bridgesOfThisNode(a), Value: old.GetBridge()}
+		if len(bridge.Options) > 0 {
+			bridge.Picker = "option"
+		}
 		var overrides []string
 		for _, on := range old.GetNodes() {
 			if on.Own {
@@ -97,7 +101,7 @@ var setVirtualNetwork = ui.Wizard{
 		}
 		return []ui.Field{
 			name,
-			{Name: "bridge", Label: "Bridge", Kind: "text", Options: bridgesOfThisNode(a), Value: old.GetBridge()},
+			bridge,
 			vlan,
 			{Name: "trunk", Label: "Tagged VLANs", Hint: "Those that guests tag themselves, as in 10-30,40.", Kind: "text", Value: old.GetTrunk()},
 			{

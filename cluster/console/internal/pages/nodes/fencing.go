@@ -62,7 +62,7 @@ func fenceAgentOf(a ui.Request, node string) (*apipb.FenceInfo, error) {
 
 var setFence = ui.Wizard{
 	Title: "Fence agent", Intro: "Only root on a node can choose the agent and its options, with `clusterctl fence set`.",
-	AtOnce: true, Back: ui.BackTo("/fencing"),
+	AtOnce: true, Edits: true, Back: ui.BackTo("/fencing"),
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		f, err := fenceAgentOf(a, in.Get("node"))
 		return []ui.Field{

@@ -29,7 +29,7 @@ var addNode = ui.Wizard{
 
 var setNode = ui.Wizard{
 	Title: "Change a node", Intro: "The site decides about votes. Rules for load balancing refer to classes.",
-	AtOnce: true, Back: ui.BackToNamed("/node"),
+	AtOnce: true, Edits: true, Back: ui.BackToNamed("/node"),
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		n := ui.NodeNamed(a.Status, in.Get("name"))
 		if n == nil {

@@ -73,7 +73,7 @@ func quotaOf(a ui.Request, tag string) (*apipb.QuotaInfo, error) {
 // setQuota changes the quota of the tag in the field "quota", or else adds one.
 var setQuota = ui.Wizard{
 	Title: "Quota", Intro: "The limits are for all VMs with the tag together. Administrators of the cluster can exceed them.",
-	AtOnce: true, Back: ui.BackTo("/placement"), Fields: quotaFields,
+	AtOnce: true, Edits: true, Back: ui.BackTo("/placement"), Fields: quotaFields,
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
 		r := &apipb.QuotaSetRequest{Tag: cmp.Or(in.Get("quota"), in.Get("tag")), Priority: new(cmp.Or(in.Get("priority"), "high"))}
 		if old, _ := quotaOf(a, r.Tag); old != nil && in.Get("quota") == "" {

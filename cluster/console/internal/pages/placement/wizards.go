@@ -13,7 +13,7 @@ import (
 
 var setPlacement = ui.Wizard{
 	Title: "Capacity", Intro: "How much of each node the VMs may use, and how much is kept free for a node failure.",
-	AtOnce: true, Back: ui.BackTo("/placement"),
+	AtOnce: true, Edits: true, Back: ui.BackTo("/placement"),
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		info, err := ui.ReadNow(a, ui.Service.PlacementShow, &apipb.PlacementShowRequest{})
 		cpus := ui.Field{
@@ -67,7 +67,7 @@ func sharePercent(text string) (uint32, error) {
 // setRule changes the rule that the field "rule" names, or else adds one.
 var setRule = ui.Wizard{
 	Title: "Placement rule", Intro: "The cluster follows the rule whenever it chooses a node for one of these VMs or services.",
-	AtOnce: true, Back: ui.BackTo("/placement"),
+	AtOnce: true, Edits: true, Back: ui.BackTo("/placement"),
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		name, old := ui.SubjectField(in, "rule"), ui.ItemNamed(a.Status.Rules, in.Get("rule"))
 		if name.Value == "" {
@@ -119,7 +119,7 @@ var removeRule = ui.Wizard{
 
 var setBalance = ui.Wizard{
 	Title: "Load balancing", Intro: "The cluster live-migrates VMs away from nodes with a high load.",
-	AtOnce: true, Back: ui.BackTo("/placement"),
+	AtOnce: true, Edits: true, Back: ui.BackTo("/placement"),
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		info, err := ui.ReadNow(a, ui.Service.BalanceShow, &apipb.BalanceShowRequest{})
 		var levels []ui.Option
@@ -129,7 +129,7 @@ var setBalance = ui.Wizard{
 		return []ui.Field{
 			ui.Choose(ui.Field{Name: "level", Label: "Level", Value: info.GetLevel()}, levels...),
 			{
-				Name: "hours", Label: "Hours (UTC)", Hint: "When VMs may be migrated, as in 22-6,12-13. Empty: at any time.", Kind: "text",
+				Name: "hours", Label: "When VMs may be migrated", Kind: "text", Picker: "hours", Options: ui.OrDefault(a.T("at any time")),
 				Value: strings.TrimSuffix(info.GetHours(), "any"),
 			},
 			{

@@ -69,6 +69,7 @@ func settingsPage(a ui.Request) error {
 }
 
 var setLimits = ui.Wizard{
+	Edits: true,
 	Title: "Change the limits of the record", Intro: "Entries beyond a lower limit are deleted at once.", Back: ui.BackTo(settingsPath),
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		info, err := recordInfo(a)
@@ -100,7 +101,7 @@ var setLimits = ui.Wizard{
 
 var setSyslog = ui.Wizard{
 	Title: "Send the record to a syslog server", Intro: "Every node must reach the server. It gets a test message first.",
-	Back: ui.BackTo(settingsPath),
+	Edits: true, Back: ui.BackTo(settingsPath),
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		info, err := recordInfo(a)
 		return []ui.Field{

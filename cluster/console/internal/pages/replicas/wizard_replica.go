@@ -19,7 +19,7 @@ import (
 // replicateVM changes the replication that the field "replica" names, or else begins one.
 var replicateVM = ui.Wizard{
 	Title: "Replicate a VM", Intro: "The other cluster gets a copy of the VM, and then its changes at each interval.",
-	AtOnce: true, Back: ui.BackTo("/replicas"),
+	AtOnce: true, Edits: true, Back: ui.BackTo("/replicas"),
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		var peers []ui.Option
 		for _, p := range a.Status.Peers {
@@ -250,7 +250,7 @@ func peerNamed(s *apipb.StatusResponse, name string) (*apipb.PeerInfo, error) {
 
 var setPeer = ui.Wizard{
 	Title: "Change the link to a cluster", Intro: "Every node must reach the nodes of the other cluster.",
-	AtOnce: true, Back: ui.BackTo("/replicas"),
+	AtOnce: true, Edits: true, Back: ui.BackTo("/replicas"),
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		p, err := peerNamed(a.Status, in.Get("peer"))
 		return []ui.Field{

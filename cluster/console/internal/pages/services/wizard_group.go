@@ -64,7 +64,7 @@ var removeGroup = ui.Wizard{
 
 var setGroupPolicy = ui.Wizard{
 	Title: "Failover policy", Intro: "Where the service runs, and what happens when it or its node fails.",
-	AtOnce: true, Back: ui.BackToNamed("/group"), Prepare: prepareGroupPolicy,
+	AtOnce: true, Edits: true, Back: ui.BackToNamed("/group"), Prepare: prepareGroupPolicy,
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		g, err := serviceNamed(a.Status, in.Get("name"))
 		p := g.GetPolicy()
@@ -72,17 +72,14 @@ var setGroupPolicy = ui.Wizard{
 			ui.SubjectField(in, "name"),
 			ui.Choose(ui.Field{Name: "priority", Label: "Priority", Value: p.GetPriority()}, a.PriorityOptions()...),
 			{
-				Name: "preferred", Label: "Preferred nodes", Hint: "Separated by commas, the most preferred first.", Kind: "text",
-				Value: strings.Join(p.GetPreferred(), ", "),
+				Name: "preferred", Label: "Preferred nodes", Hint: "In the order of your choice.", Kind: "text", Picker: "names",
+				Options: ui.NodeOptions(a.Status), Value: strings.Join(p.GetPreferred(), ", "),
 			},
 			{
 				Name: "possible", Label: "Possible nodes", Hint: "If you select none, it may run on all.", Kind: "several",
 				Options: ui.NodeOptions(a.Status), Values: p.GetPossible(),
 			},
-			{
-				Name: "failback", Label: "Failback", Hint: "`never`, `at-once`, or hours of the day in UTC, as in `22-6`.", Kind: "text", Must: true,
-				Value: p.GetFailback(), Options: ui.NameOptions([]string{"never", "at-once"}),
-			},
+			a.FailbackField(p.GetFailback()),
 			{
 				Name: "failovers", Label: "Failovers in a period", Hint: "0: no limit.", Kind: "number", Advanced: true,
 				Value: fmt.Sprint(p.GetMaxFailovers()),

@@ -121,7 +121,7 @@ var resourceTimes = []struct {
 // setResource changes the resource that the field "resource" names, or else adds one of the type in the field "type".
 var setResource = ui.Wizard{
 	Title: "Resource", Intro: "The cluster starts, monitors and restarts it with its service. An empty field means the default.",
-	AtOnce: true, Back: ui.BackToNamed("/group"), Prepare: prepareResource,
+	AtOnce: true, Edits: true, Back: ui.BackToNamed("/group"), Prepare: prepareResource,
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		_, old, err := resourceOf(a, in)
 		fields, restarts := []ui.Field{ui.SubjectField(in, "name"), ui.SubjectField(in, "resource"), ui.Carried(in, "type")}, ""

@@ -9,7 +9,6 @@ import (
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/pages/load"
 	"quorate/cluster/console/internal/ui"
-	"quorate/internal/message"
 )
 
 func volumeNamed(s *apipb.StatusResponse, name string) (*apipb.VolumeInfo, error) {
@@ -27,7 +26,7 @@ func percentList(all []uint32) string {
 	return strings.Join(texts, ",")
 }
 
-// volumePage shows one volume: its space, how each node reaches it, and its VMs.
+// volumePage shows one volume: its space, what fills it, and how each node reaches it.
 func volumePage(a ui.Request) error {
 	v, err := volumeNamed(a.Status, a.Query.Get("name"))
 	if err != nil {
@@ -76,19 +75,8 @@ func volumePage(a ui.Request) error {
 		access.Rows = append(access.Rows, row)
 	}
 	facts.Load = load.Of(a, "volume", v.Name)
-	a.ShowPanels(facts, access)
-	var stored []*apipb.GroupInfo
-	for _, g := range a.Status.Groups {
-		if g.Volume == v.Name {
-			stored = append(stored, g)
-		}
-	}
-	vms := ui.Panel{
-		ID: "vms", Title: a.T("VMs and services"), Columns: a.Headings("Name", "State", "Current owner"), Search: a.T("Name"),
-		Empty: a.T("There are none."),
-	}
-	ui.ShowPaged(a, vms, stored, func(g *apipb.GroupInfo) []string { return []string{g.Name} }, func(g *apipb.GroupInfo) ui.PanelRow {
-		return ui.PanelRow{ID: g.Name, Cells: []ui.PanelCell{a.NameCell(g.Name), a.StateCell(g.State, message.Text{}), a.NameCell(g.Owner)}}
-	})
+	a.ShowPanels(facts)
+	showContents(a, v)
+	a.ShowPanels(access)
 	return nil
 }

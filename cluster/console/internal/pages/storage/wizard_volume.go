@@ -3,6 +3,7 @@ package storage
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -18,7 +19,8 @@ var newVolume = ui.Wizard{
 	Back: ui.BackTo("/storage"), ShowsJob: true,
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		var disks []ui.Option
-		for _, d := range a.Status.Disks {
+		largestFirst := func(a, b *apipb.DiskInfo) int { return cmp.Compare(b.Size, a.Size) }
+		for _, d := range slices.SortedStableFunc(slices.Values(a.Status.Disks), largestFirst) {
 			if d.Role == "available" {
 				disks = append(disks, ui.Option{Value: d.Name, Text: d.Name, Hint: quantity.Text(d.Size)})
 			}

@@ -127,7 +127,7 @@ var removeVolume = ui.Wizard{
 
 var setVolumeWarnings = ui.Wizard{
 	Title: "Set the warnings", Intro: "The cluster sends an event when the used space passes one of these percentages.",
-	AtOnce: true, Back: ui.BackToNamed("/volume"),
+	AtOnce: true, Edits: true, Back: ui.BackToNamed("/volume"),
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		v, err := volumeNamed(a.Status, in.Get("name"))
 		return []ui.Field{
@@ -157,7 +157,7 @@ var setVolumeWarnings = ui.Wizard{
 
 var setVolumeUnmap = ui.Wizard{
 	Title: "Return free space", Intro: "A thinly provisioned SAN can then use the space of deleted files again. The LUN is tested first.",
-	AtOnce: true, Back: ui.BackToNamed("/volume"),
+	AtOnce: true, Edits: true, Back: ui.BackToNamed("/volume"),
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		v, err := volumeNamed(a.Status, in.Get("name"))
 		rate := ui.RateField(ui.Field{Name: "rate", Label: "At most"}, uint64(v.GetUnmap().GetRate()))

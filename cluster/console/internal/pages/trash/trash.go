@@ -125,10 +125,10 @@ var restoreFromTrash = ui.Wizard{
 
 var setTrashTime = ui.Wizard{
 	Title: "Keep entries longer", Intro: "Only root on a node can shorten the time, with `clusterctl trash set`.",
-	AtOnce: true, Back: ui.BackTo("/trash"),
+	AtOnce: true, Edits: true, Back: ui.BackTo("/trash"),
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		res, err := ui.ReadNow(a, ui.Service.TrashList, &apipb.TrashListRequest{})
-		return []ui.Field{ui.DurationField(ui.Field{Name: "keep", Label: "Keep", Hint: "As in 12h or 30d.", Must: true}, res.GetKeepMs())}, err
+		return []ui.Field{ui.DurationField(ui.Field{Name: "keep", Label: "Keep", Must: true}, res.GetKeepMs())}, err
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
 		keep := in.Millis("keep")

@@ -62,7 +62,7 @@ func whoNeedsSecondFactor(p *ui.Page, role string) string {
 
 var setSignInPolicy = ui.Wizard{
 	Title: "Rules for signing in", Intro: "A user who needs a second factor and has none sets it up at the next sign-in.",
-	AtOnce: true, Back: ui.BackTo("/users"),
+	AtOnce: true, Edits: true, Back: ui.BackTo("/users"),
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		policy, err := signInPolicy(a)
 		if err != nil {

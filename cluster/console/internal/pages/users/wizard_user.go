@@ -151,7 +151,7 @@ var addUser = ui.Wizard{
 
 var setUserRoles = ui.Wizard{
 	Title: "Change the roles of a user", Intro: "A user who loses a right is signed out, and needs `clusterctl login` again.",
-	AtOnce: true, Back: ui.BackTo("/users"),
+	AtOnce: true, Edits: true, Back: ui.BackTo("/users"),
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		name, err := userField(a, in, IsLocal)
 		if err != nil || name.Kind != "hidden" {

@@ -21,6 +21,7 @@ import (
 type vmForm struct {
 	title, intro      string
 	operators, atOnce bool
+	edits             bool
 	tab               string // of the VM's page, to which the wizard returns
 	leavesPage        bool   // the wizard returns to the list instead
 	fields            func(a ui.Request, in ui.Input, m *vmDetails) ([]ui.Field, error)
@@ -36,12 +37,12 @@ func (f vmForm) wizard() ui.Wizard {
 		return m, err
 	}
 	return ui.Wizard{
-		Title: f.title, Intro: f.intro, Operators: f.operators, ByTag: true, AtOnce: f.atOnce,
+		Title: f.title, Intro: f.intro, Operators: f.operators, ByTag: true, AtOnce: f.atOnce, Edits: f.edits,
 		Back: func(in ui.Input) string {
 			if f.leavesPage {
 				return "/machines"
 			}
-			return vmPath(in.Get("name"), f.tab)
+			return cmp.Or(screenPath(in.Get("name"), in.Get("from")), vmPath(in.Get("name"), f.tab))
 		},
 		Fields: func(a ui.Request, in ui.Input) (fields []ui.Field, err error) {
 			m, err := load(a, in)
@@ -78,15 +79,17 @@ type vmEdit struct {
 	settings []vmSetting
 	command  ui.Command // without the flags
 	run      ui.Work
+	// warning returns "" if there is none. It is optional.
+	warning func() string
 }
 
-// editing completes a form that shows current settings and sends only the changed ones. The form carries the values that it
-// began with, so that it does not undo what another user has changed meanwhile.
+// editing completes a form that shows current settings and sends only the changed ones.
 func (f vmForm) editing(edit func(a ui.Request, in ui.Input, m *vmDetails) (vmEdit, error), subjects ...string) ui.Wizard {
-	f.atOnce, f.tab = true, "settings"
+	f.atOnce, f.edits = true, true
+	f.tab = "settings"
 	f.fields = func(a ui.Request, in ui.Input, m *vmDetails) ([]ui.Field, error) {
 		e, err := edit(a, in, m)
-		fields := append(fieldsOfSettings(e.settings), ui.Field{Name: "was", Kind: "hidden", Value: e.before(in).Encode()})
+		fields := fieldsOfSettings(e.settings)
 		for _, name := range subjects {
 			fields = append(fields, ui.Carried(in, name))
 		}
@@ -97,23 +100,31 @@ func (f vmForm) editing(edit func(a ui.Request, in ui.Input, m *vmDetails) (vmEd
 		if err != nil {
 			return ui.Plan{}, err
 		}
-		flags, facts, err := readSettings(a.Page, e.settings, in, e.before(in))
+		flags, facts, err := readSettings(a.Page, e.settings, in, e.current())
 		if err == nil && len(flags) == 0 {
 			err = i18n.Fault("there is nothing to apply: no setting was changed")
 		}
-		return ui.Plan{Facts: facts, Command: e.command.And(flags), Run: e.run}, err
+		return e.plan(flags, facts), err
 	}
 	return f.wizard()
 }
 
-func (e vmEdit) before(in ui.Input) url.Values {
-	was, _ := url.ParseQuery(in.Get("was")) // a value that is missing is replaced by the current one
-	for _, s := range e.settings {
-		if !was.Has(s.Name) {
-			was.Set(s.Name, strings.TrimSpace(s.Value))
-		}
+// plan must be called after the settings were read.
+func (e vmEdit) plan(flags ui.Command, facts []ui.Fact) ui.Plan {
+	p := ui.Plan{Facts: facts, Command: e.command.And(flags), Run: e.run}
+	if e.warning != nil {
+		p.Warning = e.warning()
+		p.MustBeSeen = p.Warning != ""
 	}
-	return was
+	return p
+}
+
+func (e vmEdit) current() url.Values {
+	values := url.Values{}
+	for _, s := range e.settings {
+		values.Set(s.Name, strings.TrimSpace(s.Value))
+	}
+	return values
 }
 
 func fieldsOfSettings(settings []vmSetting) (fields []ui.Field) {
@@ -203,6 +214,7 @@ func diskSizeSetting(f ui.Field, set func(int64)) vmSetting {
 
 // durationSetting sets milliseconds.
 func durationSetting(f ui.Field, set func(int64)) vmSetting {
+	f.Picker = "duration"
 	return parsedSetting(f, "0", func(text string) (int64, error) {
 		d, err := quantity.Time(text)
 		return d.Milliseconds(), err
@@ -242,6 +254,7 @@ func tagsSetting(f ui.Field, current []string, set func([]string)) vmSetting {
 // namesSetting is an ordered list of names. empty is how the flag spells an empty list.
 func namesSetting(f ui.Field, current []string, empty string, set func([]string)) vmSetting {
 	f.Kind, f.Value = "text", strings.Join(current, ", ")
+	f.Picker = "names"
 	return vmSetting{f, func(value string) ([]string, error) {
 		all := splitAt(value, ",;")
 		set(all)

@@ -8,10 +8,6 @@ func booleanOptions(p *ui.Page) []ui.Option {
 	return []ui.Option{{Value: "false", Text: p.T("no")}, {Value: "true", Text: p.T("yes")}}
 }
 
-func failbackOptions(p *ui.Page) []ui.Option {
-	return []ui.Option{{Value: "never", Text: p.T("never")}, {Value: "at-once", Text: p.T("immediately")}}
-}
-
 func watchActionOptions(p *ui.Page) []ui.Option {
 	return []ui.Option{
 		{Value: "event", Text: p.T("record an event")},

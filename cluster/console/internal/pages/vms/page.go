@@ -220,9 +220,8 @@ func (v *machineView) fillMenu(a ui.Request) {
 	settled := g != nil && g.MigratingTo == "" && g.StorageTo == ""
 	online := settled && g.State == "online"
 	if online {
-		restart, reset := ui.GroupButton(g, "vm-restart", a.T("Restart")), ui.GroupButton(g, "vm-reset", a.T("Reset"))
+		restart, reset := ui.GroupButton(g, "vm-restart", a.T("Restart")), resetButton(a.Page, g)
 		restart.Loses = a.T("This shuts %s down and starts it again, with its current settings.", g.Name)
-		reset.Loses = a.T("This presses the reset button of %s. Data that it has not written to its disks is lost.", g.Name)
 		v.MoreActs = []ui.Button{restart, reset, ui.GroupButton(g, "vm-pause", a.T("Pause the VM")), ui.GroupButton(g, "save", a.T("Save"))}
 	}
 	if g.GetStorageTo() != "" {
@@ -306,4 +305,10 @@ func machineHealth(p *ui.Page, g *apipb.GroupInfo, why *apipb.ExplainResponse) u
 		h.Texts = append(h.Texts, i18n.Sentence(p.ReportedText(g.CodedDetail.Text(g.Detail))))
 	}
 	return h
+}
+
+func resetButton(p *ui.Page, g *apipb.GroupInfo) ui.Button {
+	reset := ui.GroupButton(g, "vm-reset", p.T("Reset"))
+	reset.Loses = p.T("This presses the reset button of %s. Data that it has not written to its disks is lost.", g.Name)
+	return reset
 }

@@ -59,6 +59,19 @@ type remoteView struct {
 	There   bool   // the JavaScript libraries are embedded in this binary
 	Allowed bool   // the user operates the VM
 	Command string // equivalent clusterctl command
+	// Alone means that the page is in a window of its own, without the console's frame.
+	Alone bool
+}
+
+// screenPath returns the page of a VM's screen, for a form that was opened from there, and otherwise "".
+func screenPath(name, from string) string {
+	switch from {
+	case "screen":
+		return "/screen?name=" + ui.Escape(name)
+	case "window":
+		return "/screen?name=" + ui.Escape(name) + "&alone=yes"
+	}
+	return ""
 }
 
 func screen(a ui.Request) error { return showRemote(a, "/screen") }
@@ -77,11 +90,24 @@ func showRemote(a ui.Request, path string) error {
 		a.Health = machineHealth(a.Page, g, nil)
 		name = g.Name
 		if g.State == "online" {
-			a.Health.Acts = nil // the buttons are on the VM's own page
+			a.Health.Acts = nil // the other buttons are on the VM's own page
+			if a.OperatesVM(g.Tags) {
+				a.Health.Acts = []ui.Button{resetButton(a.Page, g)}
+			}
+		}
+		if path == "/screen" {
+			from := "screen"
+			if a.Query.Has("alone") {
+				from = "window"
+			}
+			a.OfferButtons(a.Opener("vm-cd", a.T("Change the CD"), "name", name, "from", from))
 		}
 	}
 	_, err = fs.Stat(a.Server.Files, remotes[path].needs)
-	a.View = &remoteView{path, name, err == nil, a.OperatesVM(res.Msg.Group.GetTags()), ui.Clusterctl(remotes[path].command, name).String()}
+	a.View = &remoteView{
+		Path: path, Machine: name, There: err == nil, Allowed: a.OperatesVM(res.Msg.Group.GetTags()),
+		Command: ui.Clusterctl(remotes[path].command, name).String(), Alone: a.Query.Has("alone"),
+	}
 	return nil
 }
 

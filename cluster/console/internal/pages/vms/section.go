@@ -110,6 +110,7 @@ var Section = ui.Section{
 	Routes:    screenRoutes,
 	Functions: template.FuncMap{
 		"systemName": func(p ui.Page, os string) string { return systemName(&p, os) },
+		"diskSize":   ui.DiskSizeText,
 		"vmPriority": func(p ui.Page, g *apipb.GroupInfo) string { return vmPriority(&p, g) },
 	},
 }

@@ -47,7 +47,9 @@ func rowSetting(p *ui.Page, row vmsetting.Setting, value any, request proto.Mess
 	case vmsetting.Lines:
 		f.Kind = "lines"
 	case vmsetting.Text:
-		f.Options = ui.NameOptions(row.Words)
+		if f.Options = ui.NameOptions(row.Words); f.Options != nil {
+			f.Picker = "option"
+		}
 	case vmsetting.Switch:
 		f.Value = strconv.FormatBool(value == true)
 		return booleanSetting(ui.Choose(f, booleanOptions(p)...), writer[bool](row, request))

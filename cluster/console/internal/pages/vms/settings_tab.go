@@ -154,7 +154,7 @@ func vmDisksSection(p *ui.Page, m *vmDetails) vmSection {
 		ID: "vm-disks", Title: p.T("Disks"), IsList: true, Links: []ui.Link{{Path: m.Wizard("vm-disk-add"), Text: p.T("Add a disk")}},
 	}
 	for _, d := range m.Disks {
-		text := []string{quantity.Text(d.Size), d.Bus, d.Format, d.Volume}
+		text := []string{ui.DiskSizeText(d.Size), d.Bus, d.Format, d.Volume}
 		if d.MaxIops > 0 {
 			text = append(text, p.T("at most %d IOPS", d.MaxIops))
 		}
@@ -207,7 +207,7 @@ func vmFailoverSection(p *ui.Page, m *vmDetails) vmSection {
 			{Name: p.T("Preferred nodes"), Text: cmp.Or(strings.Join(policy.GetPreferred(), ", "), p.T("none"))},
 			{Name: p.T("Possible nodes"), Text: cmp.Or(strings.Join(policy.GetPossible(), ", "), p.T("all nodes"))},
 			{Name: p.T("Failover limit"), Text: limit},
-			{Name: p.T("Failback"), Text: ui.OptionText(failbackOptions(p), policy.GetFailback())},
+			{Name: p.T("Failback"), Text: ui.OptionText(p.FailbackField("").Options, policy.GetFailback())},
 			{Name: p.T("Starts after"), Text: strings.Join(policy.GetAfter(), ", ")},
 		},
 	}

@@ -21,7 +21,7 @@ var newMachine = ui.Wizard{
 	Back: ui.BackTo("/machines"), ShowsJob: true,
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		basic, advanced, err := newMachineSettings(a, &apipb.VmCreateRequest{Hardware: &apipb.VmHardware{}})
-		fields := slices.Concat([]ui.Field{{Name: "name", Label: "Name", Kind: "text", Must: true}}, fieldsOfSettings(basic),
+		fields := slices.Concat(templateLinks(a), []ui.Field{{Name: "name", Label: "Name", Kind: "text", Must: true}}, fieldsOfSettings(basic),
 			protectFields(a.Page, true))
 		return slices.Concat(fields, fieldsOfSettings(advanced), cloudInitFields(in)), err
 	},
@@ -47,7 +47,7 @@ var newMachine = ui.Wizard{
 			facts = append(facts, ui.Fact{Name: "cloud-init", Text: a.T("yes")})
 		}
 		p := ui.Plan{
-			Title: a.T("Create %s?", r.Name), Facts: facts,
+			Title: a.T("Create %s?", r.Name), Facts: facts, Warning: thinWarning(a.Page, r.Volume, r.DiskSize, r.DiskSize),
 			Command: ui.Clusterctl("vm create", r.Name).And(flags).And(seedFlags),
 		}
 		err = cmp.Or(err, completeCreation(&p, a, in, r.Name, r.Volume, func(ctx context.Context, api ui.Service) (string, error) {
@@ -56,6 +56,28 @@ var newMachine = ui.Wizard{
 		}))
 		return p, err
 	},
+}
+
+// templateLinks leads to the form that clones each template.
+func templateLinks(a ui.Request) []ui.Field {
+	links := ui.Field{Kind: "links", Label: "From a template"}
+	for _, e := range vmInventory(a) {
+		if e.Template && a.AdministersVM(e.Tags) {
+			links.Options = append(links.Options, ui.Option{Value: "/wizard?do=vm-clone&name=" + ui.Escape(e.Name), Text: e.Name})
+		}
+	}
+	if len(links.Options) == 0 {
+		return nil
+	}
+	return []ui.Field{links}
+}
+
+// onlyNetwork returns the only virtual network, or the only bridge if there is none. It returns "" if there is a choice.
+func onlyNetwork(p *ui.Page) string {
+	if all := p.NicNetworks(); len(all) == 1 || len(p.Status.VirtualNetworks) == 1 {
+		return all[0].Value
+	}
+	return ""
 }
 
 // newMachineSettings returns the settings of a new VM, which write to r.
@@ -85,10 +107,8 @@ func newMachineSettings(a ui.Request, r *apipb.VmCreateRequest) (basic, advanced
 		images := ui.OrDefault(none, media.Options(library, media.IsDiskImage)...)
 		basic = append(basic, textSetting(ui.Choose(ui.Field{Name: "image", Label: "Image for the disk"}, images...), storeIn(&r.Image)))
 	}
-	basic = append(basic,
-		textSetting(ui.Choose(ui.Field{Name: "network", Label: "Network"}, ui.OrDefault(none, a.NicNetworks()...)...),
-			func(network string) { r.Networks = []string{network} }),
-		tags)
+	network := ui.Choose(ui.Field{Name: "network", Label: "Network", Value: onlyNetwork(a.Page)}, ui.OrDefault(none, a.NicNetworks()...)...)
+	basic = append(basic, textSetting(network, func(name string) { r.Networks = []string{name} }), tags)
 	return basic, append(rows.rest(), deviceKindSettings(a.T("as usual for the system"), h)...), err
 }
 

@@ -1,6 +1,7 @@
 package vms
 
 import (
+	"cmp"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -33,7 +34,7 @@ func (f vmForm) adding(edit func(a ui.Request, m *vmDetails) (vmEdit, error)) ui
 			return ui.Plan{}, i18n.Fault("type either a size or an existing file")
 		}
 		flags, facts, err := readSettings(a.Page, e.settings, in, nil)
-		return ui.Plan{Facts: facts, Command: e.command.And(flags), Run: e.run}, err
+		return e.plan(flags, facts), err
 	}
 	return f.wizard()
 }
@@ -55,6 +56,7 @@ var addVMDisk = vmForm{
 	title: "Add a disk", intro: "The disk is thin provisioned.",
 }.adding(func(a ui.Request, m *vmDetails) (vmEdit, error) {
 	d := &apipb.VmDiskAdd{}
+	ownVolume := cmp.Or(m.Group.GetVolume(), volumeOf(a.Status, m))
 	settings := append([]vmSetting{
 		diskSizeSetting(ui.Field{Name: "size", Label: "Size", Hint: "As in 40 GiB.", Must: !a.Administers()}, storeIn(&d.Size)),
 		textSetting(ui.Choose(ui.Field{Name: "volume", Label: "Volume"}, ui.OrDefault(a.T("that of the VM"), ui.VolumesOf(a)...)...),
@@ -70,11 +72,23 @@ var addVMDisk = vmForm{
 				ui.OrDefault(a.T("by its name"), ui.NameOptions([]string{"raw", "qcow2"})...)...), storeIn(&d.Format)))
 	}
 	return vmEdit{
-		settings,
-		ui.Clusterctl("vm disk add", m.Name),
-		changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_AddDisk{AddDisk: d}}),
+		settings: settings,
+		command:  ui.Clusterctl("vm disk add", m.Name),
+		run:      changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_AddDisk{AddDisk: d}}),
+		warning:  func() string { return thinWarning(a.Page, cmp.Or(d.Volume, ownVolume), d.Size, d.Size) },
 	}, nil
 })
+
+// thinWarning warns of a disk whose volume has no space for the bytes that it gains.
+func thinWarning(p *ui.Page, volume string, size, gain int64) string {
+	v := ui.ItemNamed(p.Status.Volumes, volume)
+	free := max(0, v.GetSize()-v.GetUsed())
+	if v.GetSize() == 0 || gain <= free {
+		return ""
+	}
+	return p.T("The disk has %s, but %s has only %s free. If its VMs fill the volume, they pause.", ui.DiskSizeText(size), v.Name,
+		ui.Unbroken(quantity.Text(free)))
+}
 
 // chosenDisk returns the disk in the field "disk".
 func chosenDisk(in ui.Input, m *vmDetails) (*apipb.VmDiskInfo, error) {
@@ -99,10 +113,12 @@ var growVMDisk = vmForm{
 	}
 	deviceHeading(a, m, a.T("Grow a disk"), d.Path)
 	grow := &apipb.VmDiskGrow{Disk: d.Path}
+	current := cmp.Or(ui.DecimalSize(d.Size), sizeOrEmpty(d.Size))
 	return vmEdit{
-		[]vmSetting{diskSizeSetting(ui.Field{Name: "size", Label: "Size", Value: sizeOrEmpty(d.Size), Must: true}, storeIn(&grow.Size))},
-		ui.Clusterctl("vm disk grow", m.Name, d.Path),
-		changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_GrowDisk{GrowDisk: grow}}),
+		settings: []vmSetting{diskSizeSetting(ui.Field{Name: "size", Label: "Size", Value: current, Must: true}, storeIn(&grow.Size))},
+		command:  ui.Clusterctl("vm disk grow", m.Name, d.Path),
+		run:      changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_GrowDisk{GrowDisk: grow}}),
+		warning:  func() string { return thinWarning(a.Page, d.Volume, grow.Size, grow.Size-d.Size) },
 	}, nil
 }, "disk")
 
@@ -116,14 +132,14 @@ var setVMDisk = vmForm{
 	deviceHeading(a, m, a.T("Change a disk"), d.Path)
 	set := &apipb.VmDiskSet{Disk: d.Path}
 	return vmEdit{
-		append(diskLimitSettings(d, false, into(&set.MaxIops), into(&set.MaxThroughput)),
+		settings: append(diskLimitSettings(d, false, into(&set.MaxIops), into(&set.MaxThroughput)),
 			textSetting(ui.Choose(ui.Field{Name: "bus", Label: "Bus", Value: d.Bus}, diskBusOptions...), storeIn(&set.Bus)),
 			booleanSetting(ui.Tick(ui.Field{
 				Name: "backup", Label: "Include it in backups and replicas", Hint: "Otherwise a restored VM gets it empty.",
 			},
 				!d.NoBackup), func(on bool) { set.NoBackup = new(!on) })),
-		ui.Clusterctl("vm disk set", m.Name, d.Path),
-		changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_SetDisk{SetDisk: set}}),
+		command: ui.Clusterctl("vm disk set", m.Name, d.Path),
+		run:     changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_SetDisk{SetDisk: set}}),
 	}, nil
 }, "disk")
 
@@ -143,7 +159,7 @@ var removeVMDisk = vmForm{
 		p := ui.Plan{
 			Facts: []ui.Fact{
 				{Name: a.T("Disk"), Text: d.Path},
-				{Name: a.T("Size"), Text: quantity.Text(d.Size)},
+				{Name: a.T("Size"), Text: ui.DiskSizeText(d.Size)},
 				{Name: a.T("Delete its file too"), Text: a.YesIf(in.Ticked("delete"))},
 			},
 			Command: ui.Clusterctl("vm disk remove", m.Name, d.Path),
@@ -173,15 +189,15 @@ var addVMNIC = vmForm{
 		err = i18n.Fault("there is no virtual network, and no bridge that all nodes have: add one under Networks")
 	}
 	return vmEdit{
-		[]vmSetting{
+		settings: []vmSetting{
 			textSetting(ui.Choose(ui.Field{Name: "network", Label: "Network", Must: true}, networks...), storeIn(&n.Network)),
 			vlanSetting(0, func(id int64) { n.Vlan = uint32(id) }),
 			textSetting(ui.Choose(ui.Field{Name: "model", Label: "NIC model"}, ui.OrDefault(a.T("like the first one"), nicModelOptions...)...),
 				storeIn(&n.Model)),
 			textSetting(ui.Field{Name: "mac", Label: "MAC address", Hint: "Empty: a new one."}, storeIn(&n.Mac)),
 		},
-		ui.Clusterctl("vm nic add", m.Name),
-		changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_AddCard{AddCard: n}}),
+		command: ui.Clusterctl("vm nic add", m.Name),
+		run:     changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_AddCard{AddCard: n}}),
 	}, err
 })
 
@@ -207,14 +223,14 @@ var setVMNIC = vmForm{
 		network.Options = append(network.Options, ui.Option{Value: n.Network, Text: n.Network})
 	}
 	return vmEdit{
-		[]vmSetting{
+		settings: []vmSetting{
 			textSetting(network, into(&set.Network)), vlanSetting(n.Vlan, intoNumber(&set.Vlan)),
 			textSetting(ui.Choose(ui.Field{Name: "model", Label: "NIC model", Value: n.Model}, nicModelOptions...), into(&set.Model)),
 			booleanSetting(ui.Tick(ui.Field{Name: "disconnected", Label: "Disconnected: the guest sees no cable"}, n.Disconnected),
 				into(&set.Disconnected)),
 		},
-		ui.Clusterctl("vm nic set", m.Name, n.Mac),
-		changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_SetCard{SetCard: set}}),
+		command: ui.Clusterctl("vm nic set", m.Name, n.Mac),
+		run:     changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_SetCard{SetCard: set}}),
 	}, nil
 }, "nic")
 
@@ -235,8 +251,9 @@ var removeVMNIC = vmForm{
 }.wizard()
 
 var changeVMCD = vmForm{
-	title: "CD drive", intro: "A running VM gets the ISO image at once. Upload images under Media.", atOnce: true, tab: "settings",
-	fields: func(a ui.Request, _ ui.Input, m *vmDetails) ([]ui.Field, error) {
+	title: "CD drive", intro: "A running VM gets the ISO image at once. Upload images under Media.",
+	atOnce: true, edits: true, tab: "settings",
+	fields: func(a ui.Request, in ui.Input, m *vmDetails) ([]ui.Field, error) {
 		library, err := media.Library(a)
 		iso := ui.Choose(ui.Field{Name: "iso", Label: "ISO image"}, ui.OrDefault(a.T("none"), media.Options(library, media.IsISO)...)...)
 		if iso.Value = m.CD(); !iso.Offers(iso.Value) {
@@ -244,7 +261,8 @@ var changeVMCD = vmForm{
 				iso.Options = append(iso.Options, ui.Option{Value: iso.Value, Text: m.CD()})
 			}
 		}
-		return []ui.Field{iso, ui.Tick(ui.Field{Name: "force", Label: "Even if the guest has locked the drive"}, false)}, err
+		force := ui.Tick(ui.Field{Name: "force", Label: "Even if the guest has locked the drive"}, false)
+		return []ui.Field{iso, force, ui.Carried(in, "from")}, err
 	},
 	prepare: func(_ ui.Request, in ui.Input, m *vmDetails) (ui.Plan, error) {
 		r := &apipb.VmMediumRequest{Name: m.Name, Iso: in.Get("iso"), Force: in.Ticked("force")}

@@ -3,7 +3,6 @@ package vms
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -45,45 +44,6 @@ func reportCopy(ctx context.Context, api ui.Service, name string, tell func(i18n
 	}()
 	return func() { cancel(); <-stopped }
 }
-
-var cloneVM = vmForm{
-	title: "Clone", intro: "The clone gets copies of the disks, a new UUID and new MAC addresses.", leavesPage: true,
-	fields: func(a ui.Request, in ui.Input, m *vmDetails) ([]ui.Field, error) {
-		var sources []ui.Option
-		if m.isStopped() {
-			sources = ui.OrDefault(a.T("the current state"))
-		}
-		if m.Group != nil {
-			list, _ := listCheckpoints(a.Ctx, a.API, m.Name) // on error, only the current state is offered
-			sources = append(sources, readyCheckpoints(list)...)
-		}
-		if len(sources) == 0 {
-			return nil, i18n.Fault("%s is not off: shut it down, or make a checkpoint and clone that", m.Name)
-		}
-		return slices.Concat([]ui.Field{
-			{Name: "new-name", Flag: "name", Label: "Name of the new VM", Kind: "text", Must: true},
-			ui.Choose(ui.Field{Name: "from-checkpoint", Label: "Copy from"}, sources...),
-			ui.Choose(ui.Field{Name: "volume", Label: "Volume"}, ui.OrDefault(a.T("that of the VM"), ui.VolumesOf(a)...)...),
-		}, protectFields(a.Page, false), cloudInitFields(in)), nil
-	},
-	prepare: func(a ui.Request, in ui.Input, m *vmDetails) (ui.Plan, error) {
-		r := &apipb.VmCloneRequest{Name: m.Name, NewName: in.Get("new-name"), Volume: in.Get("volume"), Checkpoint: in.Get("from-checkpoint")}
-		seed, seedFlags, err := cloudInitOf(in, len(m.Cards))
-		r.CloudInit = seed
-		p := ui.Plan{
-			Title:   a.T("Clone %s as %s?", m.Name, r.NewName),
-			Facts:   []ui.Fact{{Name: a.T("Copy from"), Text: r.Checkpoint}, {Name: a.T("Volume"), Text: r.Volume}},
-			Command: ui.Clusterctl("vm clone", m.Name, r.NewName).With("--volume", r.Volume).With("--from-checkpoint", r.Checkpoint).And(seedFlags),
-		}
-		err = cmp.Or(checkNewVMName(a.Status, r.NewName), err,
-			completeCreation(&p, a, in, r.NewName, cmp.Or(r.Volume, volumeOf(a.Status, m)),
-				func(ctx context.Context, api ui.Service) (string, error) {
-					res, err := ui.Message(api.VmClone(ctx, connect.NewRequest(r)))
-					return res.GetVolume(), err
-				}))
-		return p, err
-	},
-}.wizard()
 
 var renameVM = vmForm{
 	title: "Rename", intro: "The VM must be off. Its directory is renamed too.", atOnce: true, leavesPage: true,

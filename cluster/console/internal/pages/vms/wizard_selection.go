@@ -318,7 +318,8 @@ var tagSelectedVMs = selectionForm{
 		says := a.T("Tags") + ": " + cmp.Or(strings.Join(tags, ", "), a.T("none"))
 		set := &apipb.VmChangeRequest_Set{Set: &apipb.VmSet{Tags: &apipb.VmTags{All: tags}}}
 		return vmStep{says, line, func(ctx context.Context, api ui.Service) (string, error) {
-			_, err := api.VmChange(ctx, connect.NewRequest(&apipb.VmChangeRequest{Name: g.Name, Change: set}))
+			expected := &apipb.VmSet{Tags: &apipb.VmTags{All: g.Tags}}
+			_, err := api.VmChange(ctx, connect.NewRequest(&apipb.VmChangeRequest{Name: g.Name, Change: set, Expected: expected}))
 			return says, err
 		}}, cluster.CheckTags(add...)
 	},

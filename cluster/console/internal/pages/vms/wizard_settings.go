@@ -15,19 +15,35 @@ import (
 func (f vmForm) setting(form vmsetting.Form, actions func(set *apipb.VmSet) []vmSetting) ui.Wizard {
 	return f.editing(func(a ui.Request, _ ui.Input, m *vmDetails) (vmEdit, error) {
 		set := &apipb.VmSet{Hardware: &apipb.VmSetHardware{}}
-		edit := vmEdit{
-			command: ui.Clusterctl("vm set", m.Name),
-			run:     changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_Set{Set: set}}),
-		}
+		r := &apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_Set{Set: set}, Expected: &apipb.VmSet{}}
+		edit := vmEdit{command: ui.Clusterctl("vm set", m.Name), run: changingVM(r)}
 		values := vmsetting.Of(m.Config)
 		for _, row := range rowsOfForm(form) {
-			edit.settings = append(edit.settings, rowSetting(a.Page, row, shownValue(row, values[row.Key]), set, nil))
+			s := rowSetting(a.Page, row, shownValue(row, values[row.Key]), set, nil)
+			if row.Key == "cpu_model" {
+				s.Options = cpuModelOptions(a, s.Options)
+			}
+			edit.settings = append(edit.settings, vmSetting{s.Field, func(value string) ([]string, error) {
+				row.Write(r.Expected, values[row.Key])
+				return s.read(value)
+			}})
 		}
 		if actions != nil {
 			edit.settings = append(edit.settings, actions(set)...)
 		}
 		return edit, m.Unreadable
 	})
+}
+
+// cpuModelOptions adds the models that the nodes support. If they are not known, any name can still be typed.
+func cpuModelOptions(a ui.Request, options []ui.Option) []ui.Option {
+	res, _ := ui.ReadWithin(a, ui.PartTime, ui.Service.ClusterCpu, &apipb.ClusterCpuRequest{})
+	for _, model := range res.GetModels() {
+		if !(ui.Field{Options: options}).Offers(model) {
+			options = append(options, ui.Option{Value: model, Text: model})
+		}
+	}
+	return options
 }
 
 // into returns a function that sets an optional field of a request.
@@ -76,7 +92,8 @@ func (f vmForm) policy(settings func(a ui.Request, g *apipb.GroupInfo, r *apipb.
 		}
 		r := &apipb.GroupSetRequest{Name: m.Name}
 		return vmEdit{
-			settings(a, m.Group, r), ui.Clusterctl("group set", m.Name), ui.Calling(ui.Service.GroupSet, r, i18n.Say("%s was changed.", m.Name)),
+			settings: settings(a, m.Group, r), command: ui.Clusterctl("group set", m.Name),
+			run: ui.Calling(ui.Service.GroupSet, r, i18n.Say("%s was changed.", m.Name)),
 		}, nil
 	})
 }
@@ -85,23 +102,17 @@ var setVMFailover = vmForm{
 	title: "Failover", intro: "These settings decide where and in which order the cluster starts the VM. They apply at once.",
 }.policy(func(a ui.Request, g *apipb.GroupInfo, r *apipb.GroupSetRequest) []vmSetting {
 	p := g.GetPolicy()
-	var nodes []ui.Option
-	for _, n := range a.Status.Nodes {
-		nodes = append(nodes, ui.Option{Value: n.Name})
-	}
+	nodes := ui.NodeOptions(a.Status)
 	return []vmSetting{
 		textSetting(ui.Choose(ui.Field{Name: "priority", Label: "Priority", Value: cmp.Or(p.GetPriority(), "medium")}, a.PriorityOptions()...),
 			into(&r.Priority)),
 		namesSetting(ui.Field{
-			Name: "preferred", Label: "Preferred nodes", Hint: "Separated by commas, the most preferred first.", Options: nodes,
+			Name: "preferred", Label: "Preferred nodes", Hint: "In the order of your choice.", Options: nodes,
 		},
 			p.GetPreferred(), "none", func(all []string) { r.Preferred = &apipb.NodeNames{Names: all} }),
-		namesSetting(ui.Field{Name: "possible", Label: "Possible nodes", Hint: "Separated by commas. Empty: all nodes.", Options: nodes},
+		namesSetting(ui.Field{Name: "possible", Label: "Possible nodes", Hint: "If you select none, it may run on all.", Options: nodes},
 			p.GetPossible(), "any", func(all []string) { r.Possible = &apipb.NodeNames{Names: all} }),
-		textSetting(ui.Field{
-			Name: "failback", Label: "Failback", Hint: "`never`, `at-once`, or hours of the day in UTC, as in `22-6`.", Must: true,
-			Value: cmp.Or(p.GetFailback(), "never"), Options: failbackOptions(a.Page),
-		}, into(&r.Failback)),
+		textSetting(a.FailbackField(p.GetFailback()), into(&r.Failback)),
 		numberSetting(ui.Field{
 			Name: "failovers", Label: "Failover limit", Hint: "Empty: no limit.", Value: numberOrEmpty(int64(p.GetMaxFailovers())),
 		}, "unlimited", intoNumber(&r.MaxFailovers)),
@@ -110,7 +121,7 @@ var setVMFailover = vmForm{
 			Must: p.GetFailoverPeriodMs() > 0,
 		},
 			into(&r.FailoverPeriodMs)),
-		namesSetting(ui.Field{Name: "after", Label: "Starts after", Hint: "VMs that must run first, separated by commas."},
+		namesSetting(ui.Field{Name: "after", Label: "Starts after", Hint: "VMs that must run first.", Options: ui.GroupOptions(a.Status, g.Name)},
 			p.GetAfter(), "none", func(all []string) { r.After = &apipb.GroupNames{Names: all} }),
 		durationSetting(ui.Field{
 			Name: "after-delay", Label: "Start delay", Hint: "How long those VMs must have run.", Value: ui.DurationOrEmpty(p.GetAfterDelayMs()),

@@ -1,0 +1,105 @@
+// Package help serves the manual in the web console, since a cluster may have no way to the Internet.
+package help
+
+import (
+	"bytes"
+	"cmp"
+	"embed"
+	"html/template"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/parser"
+	"github.com/yuin/goldmark/text"
+
+	"quorate/cluster/console/internal/i18n"
+	"quorate/cluster/console/internal/ui"
+	_ "quorate/docs" // fills manual.Files
+	"quorate/internal/manual"
+)
+
+//go:embed *.html
+var templates embed.FS
+
+// Section lists what the package adds to the console.
+var Section = ui.Section{Views: map[string]ui.View{"/help": {File: "help.html", Build: helpPage}}, Templates: templates}
+
+// page is a page of the manual.
+type page struct {
+	Name, Title string
+	// HTML renders the page when it is first needed.
+	HTML func() (template.HTML, error)
+}
+
+// pages returns all pages in the order of their titles.
+var pages = sync.OnceValue(func() (all []page) {
+	files, _ := manual.Files.ReadDir(".") // embedded files can be read
+	for _, f := range files {
+		source, _ := manual.Files.ReadFile(f.Name())
+		heading, _, _ := bytes.Cut(source, []byte("\n"))
+		all = append(all, page{
+			Name: strings.TrimSuffix(f.Name(), ".md"), Title: strings.TrimPrefix(string(heading), "# "),
+			HTML: sync.OnceValues(func() (template.HTML, error) { return render(source) }),
+		})
+	}
+	slices.SortFunc(all, func(a, b page) int { return strings.Compare(strings.ToLower(a.Title), strings.ToLower(b.Title)) })
+	return all
+})
+
+type helpView struct {
+	Name  string
+	HTML  template.HTML
+	Pages []page
+}
+
+func helpPage(a ui.Request) (err error) {
+	v := &helpView{Name: cmp.Or(a.Query.Get("page"), "console"), Pages: pages()}
+	i := slices.IndexFunc(v.Pages, func(p page) bool { return p.Name == v.Name })
+	if i < 0 {
+		return i18n.Fault("there is no such page")
+	}
+	a.View, a.Still = v, true
+	a.Health = ui.Health{Sign: "well", Title: v.Pages[i].Title}
+	v.HTML, err = v.Pages[i].HTML()
+	return err
+}
+
+// render converts Markdown to HTML. goldmark leaves out raw HTML and dangerous links, unless it is told otherwise (its README, "Security").
+func render(source []byte) (template.HTML, error) {
+	// The console's security policy forbids the style attributes with which a table would be aligned.
+	tables := extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignNone))
+	markdown := goldmark.New(goldmark.WithExtensions(tables), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
+	document := markdown.Parser().Parse(text.NewReader(source))
+	redirectLinks(document)
+	var out strings.Builder
+	err := markdown.Renderer().Render(&out, source, document)
+	// A table that is wider than a phone scrolls, and a keyboard must be able to do that.
+	html := strings.NewReplacer("<table>", `<div class="table" tabindex="0"><table>`, "</table>", "</table></div>").Replace(out.String())
+	return template.HTML(html), err //nolint:gosec // see above
+}
+
+// redirectLinks makes the links between pages lead to the console. A link to another file of the repository becomes its text.
+func redirectLinks(parent ast.Node) {
+	for node := parent.FirstChild(); node != nil; {
+		next := node.NextSibling()
+		redirectLinks(node)
+		if link, is := node.(*ast.Link); is {
+			file, _, _ := strings.Cut(string(link.Destination), "#")
+			switch name, isPage := strings.CutSuffix(file, ".md"); {
+			case file == "" || strings.Contains(file, "://"):
+			case isPage && !strings.Contains(name, "/"):
+				link.Destination = slices.Concat([]byte("/help?page="+name), link.Destination[len(file):])
+			default:
+				for link.HasChildren() {
+					parent.InsertBefore(parent, link, link.FirstChild())
+				}
+				parent.RemoveChild(parent, link)
+			}
+		}
+		node = next
+	}
+}

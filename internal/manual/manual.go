@@ -1,0 +1,7 @@
+// Package manual has the pages of the manual in a program that imports quorate/docs.
+package manual
+
+import "embed"
+
+// Files has a Markdown file for each page.
+var Files embed.FS
