@@ -20,7 +20,7 @@ func TestEveryLinkOfTheManualHasItsTarget(t *testing.T) {
 	}
 	for ; len(todo) > 0; todo = todo[1:] {
 		_, page := read(t, b, s.URL+todo[0])
-		if strings.Contains(page, `.md"`) || strings.Contains(page, "raw HTML omitted") {
+		if strings.Contains(page, `.md"`) || strings.Contains(page, `.png"`) || strings.Contains(page, "raw HTML omitted") {
 			t.Errorf("%s links to a file, or lacks a text that looks like HTML", todo[0])
 		}
 		for _, m := range helpLink.FindAllStringSubmatch(page, -1) {

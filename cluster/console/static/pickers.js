@@ -28,7 +28,7 @@ const units = new Map([["d", 86400000], ["h", 3600000], ["m", 60000], ["s", 1000
 /** @type {Picker} */
 const duration = {
   show(text, controls) {
-    if (text === "" || text === "0") return fill(controls, [text, "m"])
+    if (text === "" || text === "0") return fill(controls.slice(0, 1), [text])
     if (!/^(\d+(ms|[dhms]))+$/.test(text)) return false
     const parts = [...text.matchAll(/(\d+)(ms|[dhms])/g)], unit = parts.at(-1)?.[2] ?? ""
     const ms = parts.reduce((sum, [, count, name]) => sum + Number(count) * (units.get(name ?? "") ?? 0), 0)
@@ -120,7 +120,7 @@ const names = {
   },
 }
 
-const pickers = new Map(Object.entries({ duration, keep, time, window: timeWindow, zone: timeZone, hours, option, names }))
+const pickers = new Map(Object.entries({ duration, days: duration, keep, time, window: timeWindow, zone: timeZone, hours, option, names }))
 
 for (const group of document.querySelectorAll("[data-picker]")) {
   const picker = pickers.get(group.getAttribute("data-picker") ?? "")

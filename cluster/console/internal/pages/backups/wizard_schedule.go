@@ -92,7 +92,7 @@ func scheduleFields(a ui.Request, in ui.Input) ([]ui.Field, error) {
 		},
 		{Name: "tags", Label: "VMs with a tag", Kind: "several", Options: ui.NameOptions(slices.Sorted(maps.Keys(tags))), Values: s.Tags},
 		{
-			Name: "verify-every", Label: "Verify every", Kind: "text", Picker: "duration", Value: s.VerifyEvery,
+			Name: "verify-every", Label: "Verify every", Kind: "text", Picker: "days", Value: s.VerifyEvery,
 			Hint: "How often a restore point of each VM is read back and checked. Empty: never.",
 		},
 		ui.Tick(ui.Field{Name: "verify-boot", Label: "Also start a copy without networks, to see that it boots"}, s.VerifyBoot),

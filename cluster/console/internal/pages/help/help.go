@@ -87,6 +87,9 @@ func redirectLinks(parent ast.Node) {
 	for node := parent.FirstChild(); node != nil; {
 		next := node.NextSibling()
 		redirectLinks(node)
+		if node.Kind() == ast.KindImage { // the pictures show the console, which the reader has open
+			parent.RemoveChild(parent, node)
+		}
 		if link, is := node.(*ast.Link); is {
 			file, _, _ := strings.Cut(string(link.Destination), "#")
 			switch name, isPage := strings.CutSuffix(file, ".md"); {
