@@ -167,17 +167,15 @@ func (c cgroup) clear() error {
 	return c.end(ctx)
 }
 
-// open creates the cgroup, and returns its descriptor to start a process in it. An empty cgroup is
-// created again, because Linux 6.18 kills whatever is started in one that was killed before.
+// open creates the cgroup, and opens the file through which a process joins it.
 func (c cgroup) open() (*os.File, error) {
-	_ = unix.Rmdir(string(c))
 	if err := os.Mkdir(string(c), 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("%w: noded has not created %s", ErrNoCgroups, filepath.Dir(string(c)))
 		}
 		return nil, err
 	}
-	return os.Open(string(c))
+	return os.OpenFile(filepath.Join(string(c), "cgroup.procs"), os.O_WRONLY, 0)
 }
 
 func (c cgroup) populated() bool { return populated(string(c)) }

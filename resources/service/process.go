@@ -29,18 +29,26 @@ type process struct {
 // server exits only after that I/O completes.
 const reapLimit = 2 * time.Second
 
+// joinAndRun is a shell script that moves itself into the cgroup whose cgroup.procs is descriptor 3, and then becomes the program in its
+// arguments. In a frozen cgroup it stops before that (Linux, Documentation/admin-guide/cgroup-v2.rst, "cgroup.freeze").
+//
+// The program cannot be cloned directly into its cgroup. Go starts programs with vfork, and cannot interrupt the thread that waits for
+// the exec. So a child that is frozen before its exec would stop this whole process at its next garbage collection.
+const joinAndRun = `echo 0 >&3 && exec "$@" 3>&-`
+
 // run returns the exit status. When ctx is done, only the program is killed, not the other processes in its
 // cgroup.
 func (p process) run(ctx context.Context) (int, error) {
-	in, err := p.cell.open()
+	members, err := p.cell.open()
 	if err != nil {
 		return -1, err
 	}
-	defer in.Close()
-	cmd := exec.CommandContext(ctx, p.argv[0], p.argv[1:]...)
+	defer members.Close()
+	cmd := exec.CommandContext(ctx, "/bin/sh", append([]string{"-c", joinAndRun, "sh"}, p.argv...)...)
+	cmd.ExtraFiles = []*os.File{members}
 	cmd.Dir, cmd.Env = "/", append(os.Environ(), p.env...)
 	cmd.Stdout, cmd.Stderr = p.out, p.out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, UseCgroupFD: true, CgroupFD: int(in.Fd())}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := child.Start(cmd); err != nil {
 		return -1, err
 	}

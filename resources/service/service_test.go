@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -146,6 +147,7 @@ func TestNothingRunsAfterShut(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- late.Start(ctx) }()
 	wait.For(t, "the late command runs", func() bool { return late.cell().populated() })
+	runtime.GC() // it would never end if a thread waited in vfork for the frozen process
 	if _, err := h.Shut(); err != nil {
 		t.Fatal(err)
 	}
