@@ -104,6 +104,8 @@ func (a *Agent) writeState(ctx context.Context, mc Machine, act cluster.SaveMach
 	hold.At(wctx, "save", act.Group)
 	info, err := mc.Save(wctx, path)
 	switch {
+	case wctx.Err() != nil && ctx.Err() == nil && err == nil: // cancelled when the file was complete
+		return nil, errors.Join(context.Cause(wctx), a.World.Machines.RemoveState(path))
 	case wctx.Err() != nil && ctx.Err() == nil:
 		return nil, context.Cause(wctx)
 	case errors.Is(err, unix.ENOSPC):
