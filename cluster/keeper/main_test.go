@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 
+	"quorate/internal/testkit/priority"
+
 	"go.uber.org/zap"
 
 	"quorate/cluster/keeper/keeperpb"
@@ -40,6 +42,7 @@ func TestMain(m *testing.M) {
 	if dir := os.Getenv(asLoad); dir != "" {
 		os.Exit(loadMain(dir))
 	}
+	priority.Raise()
 	os.Exit(m.Run())
 }
 
