@@ -27,8 +27,8 @@ func earlyStartScenarios() []scenario {
 	}}
 }
 
-// slowCopy makes the copy of the guest's system last for about half a minute.
-var slowCopy = []string{"--no-wait", "--bandwidth", "512KiB"}
+// slowCopy makes the copy of the guest's system last for about a minute, which outlasts its boot on a busy host.
+var slowCopy = []string{"--no-wait", "--bandwidth", "256KiB"}
 
 // copyPercent returns the progress of the copy of the VM's disks, or -1 if there is none.
 func copyPercent(s *stage.Stage, node string) int {
@@ -56,7 +56,7 @@ func awaitStatus(s *stage.Stage, node, text string) {
 
 // awaitPlainDisks waits until the copy and the merge have ended.
 func awaitPlainDisks(s *stage.Stage, node string) {
-	s.Eventually("the VM has a plain disk", func() error {
+	s.AfterBoot("the VM has a plain disk", func() error {
 		out, _ := s.Sh(node, "ls /ClusterStorage/"+volume+"/"+stage.Machine+"/checkpoints")
 		if strings.TrimSpace(out) != "index.json" {
 			return fmt.Errorf("the copy is at %d %%, and the directory checkpoints has %s", copyPercent(s, node), out)
