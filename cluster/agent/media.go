@@ -276,15 +276,24 @@ func (a *Agent) PlacesOn(volume string) ([]vm.Place, error) {
 
 // PlacesOnVolumes returns the VMs on all volumes that respond on this node, including VMs that are not highly
 // available.
-func (a *Agent) PlacesOnVolumes() (all []vm.Place) {
-	here, _ := a.readableVolumes()
+func (a *Agent) PlacesOnVolumes() []vm.Place {
+	all, _ := a.ReadablePlaces()
+	return all
+}
+
+// ReadablePlaces is PlacesOnVolumes, and also returns the volumes whose VMs cannot be read.
+func (a *Agent) ReadablePlaces() (all []vm.Place, unread []string) {
+	here, unread := a.readableVolumes()
 	for _, volume := range here {
 		ctx, cancel := context.WithTimeout(a.Ctx, settingsTimeout)
-		places, _ := Awaited(ctx, func() ([]vm.Place, error) { return a.PlacesOn(volume) })
+		places, err := Awaited(ctx, func() ([]vm.Place, error) { return a.PlacesOn(volume) })
 		cancel()
+		if err != nil {
+			unread = append(unread, volume)
+		}
 		all = append(all, places...)
 	}
-	return all
+	return all, unread
 }
 
 // Unused returns an error if a VM uses, or may use, an image.

@@ -46,7 +46,12 @@ func (s spaceService) VolumeContents(
 		ctx, cancel := context.WithTimeout(ctx, contentsTimeout)
 		defer cancel()
 		return agent.Awaited(ctx, func() (*apipb.VolumeContentsResponse, error) {
-			return contentsOf(filepath.Join(m.Server.Opt.StorageDir, name), m.MediaOn(name).Folder, m.PlacesOnVolumes())
+			places, unread := m.ReadablePlaces()
+			res, err := contentsOf(filepath.Join(m.Server.Opt.StorageDir, name), m.MediaOn(name).Folder, places)
+			if err == nil {
+				res.UnreadVolumes = unread
+			}
+			return res, err
 		})
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"embed"
 	"net/http"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"quorate/cluster/internal/submission"
@@ -87,7 +88,7 @@ func New(c Config) (*Console, error) {
 	console := &Console{Config: c, alone: []byte(rand.Text())}
 	var err error
 	console.server, err = ui.NewServer(ui.Host{
-		Node: c.Node, Log: c.Log, Files: files, Services: func() http.Handler { return console.Cluster.Services() },
+		Node: c.Node, Log: c.Log, Files: files, Services: sync.OnceValue(func() http.Handler { return c.Cluster.Services() }),
 		Authenticate: console.authenticate, NoteActivity: console.noteActivity, Submissions: c.Submissions,
 	}, console.sections()...)
 	if c.Dir != "" {

@@ -15,14 +15,16 @@ import (
 func (f *fake) VolumeContents(
 	context.Context, *connect.Request[apipb.VolumeContentsRequest],
 ) (*connect.Response[apipb.VolumeContentsResponse], error) {
-	return connect.NewResponse(&apipb.VolumeContentsResponse{Promised: 5e12 + 40<<30, Contents: []*apipb.VolumeContent{
+	res := &apipb.VolumeContentsResponse{Promised: 5e12 + 40<<30, UnreadVolumes: []string{"Volume9"}}
+	res.Contents = []*apipb.VolumeContent{
 		{Kind: "vm", Name: "vWS08-SQL01", Used: 480 << 30, Checkpoints: 70 << 30, Promised: 5e12},
 		{Kind: "trash", Name: ".trash", Used: 90 << 30},
 		{Kind: "vm", Name: "vWS08-WEB01", Used: 22 << 30, Promised: 40 << 30},
 		{Kind: "media", Name: "Media", Used: 16 << 30},
 		{Kind: "template", Name: fakeTemplate, Used: 3 << 30},
 		{Kind: "other", Name: f.userText("exports"), Used: 1 << 30},
-	}}), nil
+	}
+	return connect.NewResponse(res), nil
 }
 
 func TestVolumeSaysWhatFillsIt(t *testing.T) {
@@ -32,7 +34,8 @@ func TestVolumeSaysWhatFillsIt(t *testing.T) {
 		_, page := read(t, b, s.URL+"/volume?name=Volume1")
 		return !strings.Contains(page, "being measured")
 	})
-	has(t, b, s.URL+"/volume?name=Volume1", "480 GiB", "70 GiB", "5 TB", "90 GiB", "more than the volume", "&lt;img", "!<img")
+	has(t, b, s.URL+"/volume?name=Volume1", "480 GiB", "70 GiB", "5 TB", "90 GiB", "more than the volume", "&lt;img", "!<img",
+		"The VMs on Volume9 cannot be read")
 }
 
 func TestDiskThatExceedsItsVolumeGetsAWarning(t *testing.T) {

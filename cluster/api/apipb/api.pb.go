@@ -1229,9 +1229,11 @@ func (x *VolumeContentsRequest) GetVolume() string {
 }
 
 type VolumeContentsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Contents      []*VolumeContent       `protobuf:"bytes,1,rep,name=contents,proto3" json:"contents,omitempty"`  // the largest first
-	Promised      int64                  `protobuf:"varint,2,opt,name=promised,proto3" json:"promised,omitempty"` // the sum of that of the contents
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Contents []*VolumeContent       `protobuf:"bytes,1,rep,name=contents,proto3" json:"contents,omitempty"`  // the largest first
+	Promised int64                  `protobuf:"varint,2,opt,name=promised,proto3" json:"promised,omitempty"` // the sum of that of the contents
+	// The volumes whose VMs cannot be read. Their disks on this volume are of the kind other, and promise nothing.
+	UnreadVolumes []string `protobuf:"bytes,3,rep,name=unread_volumes,json=unreadVolumes,proto3" json:"unread_volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1278,6 +1280,13 @@ func (x *VolumeContentsResponse) GetPromised() int64 {
 		return x.Promised
 	}
 	return 0
+}
+
+func (x *VolumeContentsResponse) GetUnreadVolumes() []string {
+	if x != nil {
+		return x.UnreadVolumes
+	}
+	return nil
 }
 
 type VolumeContent struct {
@@ -38042,10 +38051,11 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\aproblem\x18\x01 \x01(\tB\x05\xa8\xb6\x18\x80\bR\aproblem\"\x1e\n" +
 	"\x1cProblemUnacknowledgeResponse\":\n" +
 	"\x15VolumeContentsRequest\x12!\n" +
-	"\x06volume\x18\x01 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\"o\n" +
+	"\x06volume\x18\x01 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\"\x96\x01\n" +
 	"\x16VolumeContentsResponse\x129\n" +
 	"\bcontents\x18\x01 \x03(\v2\x1d.quorate.api.v1.VolumeContentR\bcontents\x12\x1a\n" +
-	"\bpromised\x18\x02 \x01(\x03R\bpromised\"\x89\x01\n" +
+	"\bpromised\x18\x02 \x01(\x03R\bpromised\x12%\n" +
+	"\x0eunread_volumes\x18\x03 \x03(\tR\runreadVolumes\"\x89\x01\n" +
 	"\rVolumeContent\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +

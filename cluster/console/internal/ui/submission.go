@@ -99,6 +99,9 @@ func showSubmission(a Request, form string) error {
 	}
 	a.View = &jobView{Back: "/", Outcome: Outcome{Next: []Link{{Path: "/tasks", Text: "Tasks"}}}}
 	first := []string{a.T("%s has received this form first, so it was not executed again.", known.Node)}
+	if known.Node == a.Node { // it has restarted since
+		first = nil
+	}
 	state := NodeNamed(a.Status, known.Node).GetState()
 	switch {
 	case len(known.Results) > 0:
