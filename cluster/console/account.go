@@ -81,7 +81,7 @@ func (c *Console) accountPage(a ui.Request) error {
 	if !a.User.Certified {
 		v.EndsMs = a.User.Ends.UnixMilli()
 	}
-	a.Health = ui.Health{Sign: "well", Title: a.T("You are signed in as %s.", a.User.Name)}
+	a.Health = ui.Health{Sign: "user", Title: a.T("You are signed in as %s.", a.User.Name)}
 	a.View = v
 	own, err := a.Server.AccountClient(a.User).OwnAccount(a.Ctx, connect.NewRequest(&apipb.OwnAccountRequest{}))
 	if err != nil {

@@ -56,6 +56,15 @@ func (p Page) Worst(well string, kinds ...string) Health {
 	return h
 }
 
+// WorstOrHeading is Worst for a title that is no verdict, such as a count. Without problems it has an icon, and no green tick.
+func (p Page) WorstOrHeading(icon, title string, kinds ...string) Health {
+	h := p.Worst(title, kinds...)
+	if h.Sign == "well" {
+		h.Sign = icon
+	}
+	return h
+}
+
 // Verdict returns the banner for the whole cluster.
 func (p Page) Verdict() Health {
 	switch {

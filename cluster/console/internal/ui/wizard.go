@@ -105,7 +105,7 @@ func (s *Server) wizardPage(w http.ResponseWriter, r *http.Request, u User) {
 	name, in := r.Form.Get("do"), Input(r.Form)
 	z, is := s.Wizards[name]
 	if !is {
-		http.NotFound(w, r)
+		s.servePage(w, r, u) // it says that there is no such page
 		return
 	}
 	p := Page{Lang: i18n.LanguageOf(r), Node: s.Node, User: u, Path: "/wizard", Still: true}

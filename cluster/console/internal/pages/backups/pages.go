@@ -90,17 +90,18 @@ func schedulesPanel(a ui.Request) ui.Panel {
 		Empty: a.T("There is no schedule, so no VM is backed up automatically."),
 	}
 	for _, s := range ui.ReadPart(a, &p, ui.Service.BackupScheduleList, &apipb.BackupScheduleListRequest{}).GetSchedules() {
-		every := ui.TextCell(s.Every)
+		every := ui.TextCell(intervalText(a.Page, s.Every))
 		if s.Window != "always" {
 			every.Detail = s.Window + " " + s.TimeZone
 		}
 		name := ui.TextCell(s.Name)
 		if s.VerifyEvery != "" {
-			name.Detail = a.T("verified every %s", s.VerifyEvery)
+			name.Detail = a.T("verified every %s", intervalText(a.Page, s.VerifyEvery))
 		}
 		p.Rows = append(p.Rows, ui.PanelRow{
 			ID: s.Name, Cells: []ui.PanelCell{
-				name, ui.TextCell(coverage(a.Page, s.Machines, s.Tags, s.Except)), ui.TextCell(s.Target), every, ui.TextCell(a.Word(s.Keep)),
+				name, ui.TextCell(coverage(a.Page, s.Machines, s.Tags, s.Except)), ui.TextCell(s.Target), every,
+				ui.TextCell(retentionText(a.Page, s.Keep)),
 				{AtMs: s.NextMs},
 			},
 			Buttons: []ui.Opener{
@@ -220,7 +221,7 @@ func pointsPage(a ui.Request) error {
 	if name == "" {
 		showBackedUpVMs(a, p, found.Points)
 	} else {
-		a.Health = ui.Health{Sign: "well", Title: a.T("Restore points of %s: %d", name, len(found.Points))}
+		a.Health = ui.Health{Sign: "backup", Title: a.T("Restore points of %s: %d", name, len(found.Points))}
 		if slices.ContainsFunc(found.Points, func(p *apipb.BackupPointInfo) bool { return p.Damage != "" }) {
 			a.Health.Sign = "risk"
 		}
@@ -256,7 +257,7 @@ func showBackedUpVMs(a ui.Request, p ui.Panel, newestFirst []*apipb.BackupPointI
 		exists[g.Name] = true
 	}
 	a.Health = ui.Health{
-		Sign: "well", Title: a.T("Restore points: %d", len(newestFirst)),
+		Sign: "backup", Title: a.T("Restore points: %d", len(newestFirst)),
 		Texts: []string{a.T("The list has the VMs that were deleted too. Choose a VM to see its restore points.")},
 	}
 	p.Title = a.T("VMs")

@@ -14,7 +14,7 @@ import (
 // clusterSettingsPage shows the settings of the cluster as a whole.
 func clusterSettingsPage(a ui.Request) error {
 	c := a.Status.Cluster
-	a.Health = a.Worst(a.T("The settings of %s", c.Name), "quorum", "witness")
+	a.Health = a.WorstOrHeading("settings", a.T("The settings of %s", c.Name), "quorum", "witness")
 	general := ui.Panel{
 		ID: "cluster", Title: a.T("Cluster"), Buttons: []ui.Opener{a.Opener("cluster", a.T("Change"))},
 		Facts: []ui.PanelFact{

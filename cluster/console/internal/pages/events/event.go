@@ -40,7 +40,7 @@ func event(a ui.Request) error {
 		return max(x.AtMs-e.AtMs, e.AtMs-x.AtMs) > around.Milliseconds()
 	})
 	a.Health = ui.Health{
-		Sign: cmp.Or(map[string]string{"error": "bad", "warning": "risk"}[e.Level], "well"), Title: i18n.Sentence(a.EventSentence(e)),
+		Sign: cmp.Or(map[string]string{"error": "bad", "warning": "risk"}[e.Level], "events"), Title: i18n.Sentence(a.EventSentence(e)),
 	}
 	a.Health.Advise(a.EventAdvice(e))
 	a.View = v

@@ -34,7 +34,7 @@ func failoversPage(a ui.Request) error {
 			{Reason: f.CodedReason.Text(f.Reason)},
 		}})
 	}
-	a.Health = ui.Health{Sign: "well", Title: a.T("%d failovers are recorded.", len(all))}
+	a.Health = ui.Health{Sign: "failover", Title: a.T("%d failovers are recorded.", len(all))}
 	a.ShowPanels(p)
 	return nil
 }
@@ -70,7 +70,7 @@ func failoverPage(a ui.Request) error {
 		return tookCell(a.Page, f.Parts[i])
 	}
 	a.Health = ui.Health{
-		Sign: "well", Title: a.T("The failover from %s", f.Node),
+		Sign: "failover", Title: a.T("The failover from %s", f.Node),
 		Texts: []string{i18n.Sentence(a.ReportedText(f.CodedReason.Text(f.Reason)))},
 	}
 	phases := ui.Panel{ID: "phases", Title: a.T("The failed node"), Facts: []ui.PanelFact{

@@ -40,7 +40,7 @@ func events(a ui.Request) error {
 	delete(subjects, "")
 	v.Subjects = slices.Sorted(maps.Keys(subjects))
 	v.List = ui.Listed(a, all, func(e *apipb.Event) []string { return []string{e.Text} })
-	a.Health = ui.Health{Sign: "well", Title: a.T("%d events", v.Found)}
+	a.Health = ui.Health{Sign: "events", Title: a.T("%d events", v.Found)}
 	if bad > 0 {
 		a.Health.Texts = []string{a.T("%d of all events are errors.", bad)}
 	}

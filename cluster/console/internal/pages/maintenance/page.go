@@ -137,7 +137,7 @@ type whatIfView struct {
 func whatIfPage(a ui.Request) error {
 	lost := a.Query["node"]
 	v := &whatIfView{Nodes: ui.Field{Name: "node", Kind: "several", Options: ui.NodeOptions(a.Status), Values: lost}}
-	a.Health, a.View = ui.Health{Sign: "well", Title: a.T("What if several nodes failed?")}, v
+	a.Health, a.View = ui.Health{Sign: "node", Title: a.T("What if several nodes failed?")}, v
 	if len(lost) > 0 && !a.Status.Stale {
 		v.Plan, v.Command = nodes.FailurePlan(a, lost...), ui.Clusterctl("plan").WithEach("--kill", lost).String()
 	}

@@ -42,7 +42,7 @@ func mediaPage(a ui.Request) error {
 			v.Library.Faults = append(v.Library.Faults, i18n.ErrorText(a.Lang, err))
 		}
 	}
-	a.Health, a.View = ui.Health{Sign: "well", Title: a.T("Media")}, v
+	a.Health, a.View = ui.Health{Sign: "volume", Title: a.T("Media")}, v
 	return nil
 }
 

@@ -23,7 +23,7 @@ func migrationsPage(a ui.Request) error {
 	isDone := func(u *apipb.MigrationUpdate) bool { return u.Done }
 	open := slices.DeleteFunc(slices.Clone(all), isDone)
 	all = slices.Concat(open, slices.DeleteFunc(all, func(u *apipb.MigrationUpdate) bool { return !u.Done }))
-	a.Health = ui.Health{Sign: "well", Title: a.T("%d migrations are in progress.", len(open))}
+	a.Health = ui.Health{Sign: "migrate", Title: a.T("%d migrations are in progress.", len(open))}
 	a.OfferButtons(a.Opener("migration-limits", a.T("Limits of migrations")))
 	ui.ShowPaged(a, p, all, func(u *apipb.MigrationUpdate) []string { return []string{u.Vm, u.From, u.To} },
 		func(u *apipb.MigrationUpdate) ui.PanelRow { return migrationRow(a, u) })

@@ -40,7 +40,7 @@ func fencingPage(a ui.Request) error {
 		p.Rows = append(p.Rows, row)
 	}
 	a.Health = ui.Health{
-		Sign: "well", Title: a.T("%d of %d nodes have a fence agent.", agents, len(a.Status.Nodes)),
+		Sign: "node", Title: a.T("%d of %d nodes have a fence agent.", agents, len(a.Status.Nodes)),
 		Texts: []string{a.T("The cluster cuts a failed node off from the storage. A fence agent can also cut its power.")},
 	}
 	if agents > 0 {

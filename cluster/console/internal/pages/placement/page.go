@@ -13,7 +13,7 @@ import (
 
 // placementPage shows the capacity of the nodes, the rules that keep VMs together or apart, and the load balancing.
 func placementPage(a ui.Request) error {
-	a.Health = a.Worst(a.T("Where VMs run"), "reserve", "capacity", "failover")
+	a.Health = a.WorstOrHeading("vms", a.T("Where VMs run"), "reserve", "capacity", "failover")
 	a.ShowPanels(capacityPanel(a), quotasPanel(a), rulesPanel(a), balancePanel(a))
 	return nil
 }

@@ -73,7 +73,7 @@ func searchPage(a ui.Request) error {
 		},
 	}
 	a.View, a.Still = v, true
-	a.Health = ui.Health{Sign: "well", Title: a.T("Who changed what, when and from where")}
+	a.Health = ui.Health{Sign: "events", Title: a.T("Who changed what, when and from where")}
 	entries, err := newestEntries(a)
 	if err != nil {
 		v.Entries.Faults = []string{i18n.Sentence(i18n.ErrorText(a.Lang, err))}

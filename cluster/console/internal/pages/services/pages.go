@@ -17,7 +17,7 @@ import (
 // groups renders the list of groups that are not VMs.
 func groups(a ui.Request) error {
 	all := slices.DeleteFunc(slices.Clone(a.Status.Groups), ui.IsMachine)
-	a.Health = a.Worst(a.T("%d services", len(all)), "group")
+	a.Health = a.WorstOrHeading("service", a.T("%d services", len(all)), "group")
 	a.Offer("group")
 	p := ui.Panel{
 		ID: "services", Title: a.T("Services"), Columns: a.Headings("Service", "State", "Current owner", "Resources"),

@@ -16,7 +16,7 @@ func needsPage(a ui.Request) error {
 	found := ui.Cached(a.Server, a.User, r.Kind+"/"+r.Name, func(ctx context.Context, _ ui.Service) (*apipb.NeedsShowResponse, error) {
 		return ui.Message(removals.NeedsShow(ctx, connect.NewRequest(r)))
 	})
-	a.Health = ui.Health{Sign: "well", Title: a.T("Dependencies of %s", r.Name)}
+	a.Health = ui.Health{Sign: "volume", Title: a.T("Dependencies of %s", r.Name)}
 	users := objectPanel(a, "needed-by", a.T("Needed by"), found.Value.GetNeededBy())
 	switch unreadable := found.Value.GetUnreadable(); {
 	case found.Err != nil:

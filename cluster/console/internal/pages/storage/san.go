@@ -18,7 +18,7 @@ import (
 
 // sanPage lists the LUNs that this node sees, and the paths of all nodes to the disks.
 func sanPage(a ui.Request) error {
-	a.Health = a.Worst(a.T("The SAN, as %s sees it", a.Node), "san-path", "path")
+	a.Health = a.WorstOrHeading("volume", a.T("The SAN, as %s sees it", a.Node), "san-path", "path")
 	a.OfferButtons(a.Opener("san-login", a.T("Log in to a portal")), a.Opener("disk-add", a.T("Add all LUNs")),
 		a.Opener("san-logout", a.T("Log out of a portal")))
 	luns := ui.Panel{

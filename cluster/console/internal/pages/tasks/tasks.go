@@ -166,7 +166,7 @@ func tasksPage(a ui.Request) error {
 		open.Notes = []string{a.T("and %d more", count-ui.PageRows) + ": `clusterctl task list --running`"}
 	}
 	a.Health = ui.Health{
-		Sign: "well", Title: a.T("%d tasks in progress", count), Texts: []string{a.T("Tasks continue when you close the page.")},
+		Sign: "events", Title: a.T("%d tasks in progress", count), Texts: []string{a.T("Tasks continue when you close the page.")},
 	}
 	if slices.ContainsFunc(all, waitsForKey) {
 		a.Health.Sign = "risk"

@@ -41,7 +41,7 @@ func trashPage(a ui.Request) error {
 	}
 	entries := res.GetEntries()
 	slices.Reverse(entries)
-	a.Health = ui.Health{Sign: "well", Title: a.T("%d entries are in the trash.", len(entries))}
+	a.Health = ui.Health{Sign: "vms", Title: a.T("%d entries are in the trash.", len(entries))}
 	switch {
 	case res == nil:
 		a.Health = ui.Health{Sign: "risk", Title: a.T("The state of %s is not known.", a.T("the trash"))}

@@ -110,7 +110,7 @@ func usersPage(a ui.Request) (err error) {
 		return err
 	}
 	v.Directories, v.NeedsRoot = directories.Msg.Directories, !slices.ContainsFunc(v.Accounts, isLocalAdministrator)
-	a.View, a.Health = v, ui.Health{Sign: "well", Title: a.T("Users")}
+	a.View, a.Health = v, ui.Health{Sign: "user", Title: a.T("Users")}
 	if v.NeedsRoot {
 		a.Health.Texts = []string{
 			a.T("There is no local administrator, who can sign in while the directory is down. Root on a node adds the first one:"),

@@ -102,10 +102,7 @@ func machines(a ui.Request) error {
 		}
 	}
 	v.listUnmanaged(a, inventory)
-	a.Health = a.Worst(a.T("%d VMs", v.All), "machine", "files", "failover")
-	if a.Health.Sign == "well" { // a count is no verdict
-		a.Health.Sign = "vms"
-	}
+	a.Health = a.WorstOrHeading("vms", a.T("%d VMs", v.All), "machine", "files", "failover")
 	if v.Find != "" {
 		a.Health = ui.Health{Sign: "vms", Title: a.T("%d of %d VMs", v.Found, v.All)}
 		v.Others = othersNamed(a.Page, v.Find)

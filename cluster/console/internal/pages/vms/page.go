@@ -140,9 +140,9 @@ func machine(a ui.Request) error {
 		v.Acts, a.Health.Acts = a.Health.Acts, nil // the page has its own toolbar
 		v.showDiskCopy(a)
 	case m.Template:
-		a.Health = ui.Health{Sign: "well", Title: a.T("%s is a template.", m.Name)}
+		a.Health = ui.Health{Sign: "vms", Title: a.T("%s is a template.", m.Name)}
 	default:
-		a.Health = ui.Health{Sign: "well", Title: a.T("%s is not highly available.", m.Name)}
+		a.Health = ui.Health{Sign: "vms", Title: a.T("%s is not highly available.", m.Name)}
 	}
 	v.fillMenu(a)
 	switch {

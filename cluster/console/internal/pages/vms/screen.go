@@ -85,7 +85,7 @@ func showRemote(a ui.Request, path string) error {
 		return err
 	}
 	if g := res.Msg.Group; g == nil {
-		a.Health = ui.Health{Sign: "well", Title: a.T("%s is not highly available.", name)}
+		a.Health = ui.Health{Sign: "vms", Title: a.T("%s is not highly available.", name)}
 	} else {
 		a.Health = machineHealth(a.Page, g, nil)
 		name = g.Name
