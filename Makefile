@@ -226,8 +226,8 @@ test-dashboard: lab-deps ## the dashboard's queries on a lab with a migration an
 	QUORATE_PROMETHEUS=$(or $(PROMETHEUS),prometheus) $(GO) test -count=1 -v -timeout 20m ./test/e2e -run TestDashboardOnALab
 
 .PHONY: test-slowness
-test-slowness: lab-deps ## causes of slowness on a lab, and their history after the loss of a node: 5 minutes
-	QUORATE_SLOWNESS=1 $(GO) test -count=1 -v -timeout 30m ./test/e2e -run TestSlownessOnALab
+test-slowness: lab-deps ## causes of slowness on a lab, and their history after the loss of a node: 20 minutes
+	QUORATE_SLOWNESS=1 $(GO) test -count=1 -v -timeout 60m -parallel 3 ./test/e2e -run '^TestSlowness$(RUN)'
 
 .PHONY: test-systemd
 test-systemd: lab-deps ## units as resources of groups on a real systemd, in a QEMU VM: 5 minutes

@@ -199,10 +199,23 @@ func (s *Stage) Run() {
 // console is not followed.
 func (s *Stage) AddMachine(name string) {
 	s.t.Helper()
-	img, err := guest.Build(context.Background(), guest.Options{Dir: guests, EveryMS: 1000})
+	s.CreateMachine(name, guest.Options{})
+	s.Boot(name)
+}
+
+// CreateMachine is like AddMachine with options for the guest and flags for `vm create`, but does not start the VM.
+func (s *Stage) CreateMachine(name string, o guest.Options, flags ...string) {
+	s.t.Helper()
+	o.Dir, o.EveryMS = guests, 1000
+	img, err := guest.Build(context.Background(), o)
 	s.Check(err)
-	s.Must("s1", "vm", "create", name, "--image", img.Path, "--memory", "128MiB")
+	s.Must("s1", append([]string{"vm", "create", name, "--image", img.Path, "--memory", "128MiB"}, flags...)...)
 	s.Must("s1", "vm", "add", name)
+}
+
+// Boot starts a VM of CreateMachine, and waits until it writes on s1.
+func (s *Stage) Boot(name string) {
+	s.t.Helper()
 	s.Must("s1", "vm", "start", name)
 	s.AfterBoot(name+" writes", func() error {
 		if _, code := s.Sh("s1", "grep -q '^tick' /run/quorate/machines/"+name+"/console.log"); code != 0 {

@@ -19,11 +19,17 @@ const (
 	minInterval          = time.Millisecond
 	maxConditionInterval = 10 * time.Millisecond
 	maxCheckInterval     = 100 * time.Millisecond
+	maxSparingInterval   = 3 * time.Second
 )
 
 // Poll calls check until it returns nil. After the limit, or when ctx is done, it returns the last error of check.
 func Poll(ctx context.Context, limit time.Duration, check func() error) error {
 	return poll(ctx, limit, maxCheckInterval, check)
+}
+
+// PollSparingly is Poll for a wait of minutes whose check starts a program, and must not load the host.
+func PollSparingly(ctx context.Context, limit time.Duration, check func() error) error {
+	return poll(ctx, limit, maxSparingInterval, check)
 }
 
 func poll(ctx context.Context, limit, maxInterval time.Duration, check func() error) error {

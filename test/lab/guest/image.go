@@ -45,6 +45,8 @@ type Options struct {
 	Pulse bool
 	// Program is an additional program for the guest's /bin. It must be statically linked.
 	Program string
+	// Script is a script for busybox's shell, which runs beside the counter.
+	Script string
 	// Address is the address of eth0, as in 192.168.100.50/24. If it is empty and there is a NIC, the guest
 	// uses DHCP.
 	Address string

@@ -36,6 +36,7 @@ while [ ! -e /dev/vda2 ] && [ $i -lt 100 ]; do
 	/bin/busybox usleep 50000
 	i=$((i + 1))
 done
+[ ! -s /script ] || /bin/busybox sh /script &
 while [ ! -e /off ]; do
 	/bin/counter /dev/vda2
 	/bin/busybox sleep 1

@@ -30,7 +30,7 @@ type entry struct {
 
 // makeInitrd compiles the counter and packs it with busybox and the modules.
 func makeInitrd(ctx context.Context, o Options, p parts) (string, error) {
-	madeOf, dir := [][]byte{counterSource, agentSource, initScript, fmt.Append(nil, p.modules, modules)}, o.Dir
+	madeOf, dir := [][]byte{counterSource, agentSource, initScript, []byte(o.Script), fmt.Append(nil, p.modules, modules)}, o.Dir
 	var program []byte
 	if o.Program != "" {
 		var err error
@@ -61,6 +61,7 @@ func makeInitrd(ctx context.Context, o Options, p parts) (string, error) {
 		{name: "init", mode: 0o100755, data: initScript},
 		{name: "lib", mode: 0o040755},
 		{name: "proc", mode: 0o040755},
+		{name: "script", mode: 0o100644, data: []byte(o.Script)},
 		{name: "sys", mode: 0o040755},
 	}
 	for i, m := range modules {
