@@ -55,6 +55,18 @@ func (d *Database) checkpointsBegin(c *pb.Command, k *pb.CheckpointsBegin) *pb.R
 	return &pb.Result{Number: g.Checkpoints.Work}
 }
 
+// abandonedWorkFormat is the first format in which the next owner of a VM tidies up after the work of a lost one.
+const abandonedWorkFormat = 17
+
+// abandonCheckpointWork ends the work of an owner that was lost. It may have made files that it has not committed, so a new revision
+// makes the next owner begin a work, which removes them.
+func (d *Database) abandonCheckpointWork(c *pb.Command, g *pb.Group) {
+	if g.Checkpoints.GetWork() != 0 && FormatOf(d.s) >= abandonedWorkFormat {
+		g.Checkpoints.Revision++
+	}
+	d.interruptCheckpoints(c, g, catalog.ItsNodeWasLost.With())
+}
+
 // interruptCheckpoints aborts the checkpoint operation on a VM. An incomplete checkpoint is deleted, because
 // the VM may have continued to write to its layer.
 func (d *Database) interruptCheckpoints(c *pb.Command, g *pb.Group, why message.Text) {

@@ -253,7 +253,7 @@ func (d *Database) groupAssign(c *pb.Command, k *pb.GroupAssign) *pb.Result {
 	}
 	d.applyNextSize(g)
 	d.cancelStorageMove(c, g, catalog.VMGivenToAnotherNode.With())
-	d.interruptCheckpoints(c, g, catalog.ItsNodeWasLost.With())
+	d.abandonCheckpointWork(c, g)
 	from := g.Owner
 	if k.To == from {
 		// The same node owns the group again, at a new epoch, and restarts it.

@@ -158,6 +158,22 @@ func TestWorkOnCheckpointsExcludesTheRest(t *testing.T) {
 	}
 }
 
+func TestNextOwnerTidiesUpAfterAbandonedWork(t *testing.T) {
+	for format, want := range map[uint32]bool{abandonedWorkFormat - 1: false, abandonedWorkFormat: true} {
+		d := newDB(t)
+		d.State().Cluster.Format = format
+		d.must(createCheckpoint("", false))
+		d.must(beginWork())
+		d.must(down(2, 1))
+		d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
+		d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
+		d.must(assign(1, 1))
+		if due := CheckpointsUnsettled(d.State().Groups["sql"]); due != want {
+			t.Errorf("in format %d, a work is due after the failover: %v, want %v", format, due, want)
+		}
+	}
+}
+
 func TestFailedMergeWaitsAMinute(t *testing.T) {
 	d := newDB(t)
 	d.must(deleteCheckpoints(d.checkpoint("")))
