@@ -22,7 +22,7 @@ var clusterPages = map[string][]string{
 	"/tasks": {"2 tasks in progress", "25 %", "10 GiB / 40 GiB", "took 8.5 s"},
 	"/backups": {
 		"2 of 3 VMs have a backup.", "all VMs, except vWS08-WEB01", "22:00-05:00 Europe/Berlin",
-		"daily:\u00a07, weekly:\u00a04", "3 TiB / 8 TiB",
+		"daily: 7, weekly: 4", "3 TiB / 8 TiB",
 	},
 	"/points":                 {"vWS08-OLD", "not in this cluster"},
 	"/points?name=vWS08-DC01": {"full, 12 GiB, encrypted", "damaged"},

@@ -35,7 +35,7 @@ func TestVolumeSaysWhatFillsIt(t *testing.T) {
 		return !strings.Contains(page, "being measured")
 	})
 	has(t, b, s.URL+"/volume?name=Volume1", "480 GiB", "70 GiB", "5 TB", "90 GiB", "more than the volume", "&lt;img", "!<img",
-		"The VMs on Volume9 cannot be read")
+		"The VMs on Volume9 are not known now")
 }
 
 func TestDiskThatExceedsItsVolumeGetsAWarning(t *testing.T) {

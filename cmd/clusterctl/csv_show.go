@@ -54,7 +54,7 @@ func (a *app) printContents(ctx context.Context, cl *client.Client, v *apipb.Vol
 	a.grid(g)
 	a.printf("\nThe disks of VMs promise %s, and %s has %s.\n", formatSize(res.Msg.Promised), clean(v.Name), formatSize(v.Size))
 	if unread := res.Msg.UnreadVolumes; len(unread) > 0 {
-		a.printf("The VMs on %s cannot be read, so disks that they have here are not in that sum.\n", clean(strings.Join(unread, ", ")))
+		a.printf("The VMs on %s are not known now, so disks that they have here are not in that sum.\n", clean(strings.Join(unread, ", ")))
 	}
 	return nil
 }

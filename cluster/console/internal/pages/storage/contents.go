@@ -34,7 +34,7 @@ func showContents(a ui.Request, v *apipb.VolumeInfo) {
 		p.Facts = []ui.PanelFact{{Name: a.T("Promised by thin disks"), Value: promisedCell(a.Page, v, read.Value.Promised)}}
 	}
 	if unread := read.Value.GetUnreadVolumes(); len(unread) > 0 {
-		missing := a.T("The VMs on %s cannot be read, so disks that they have here are not in that sum.", strings.Join(unread, ", "))
+		missing := a.T("The VMs on %s are not known now, so disks that they have here are not in that sum.", strings.Join(unread, ", "))
 		p.Facts = append(p.Facts, ui.PanelFact{Name: a.T("Not counted"), Value: ui.PanelCell{Sign: "risk", Text: missing}})
 	}
 	groups := map[string]*apipb.GroupInfo{}
