@@ -235,6 +235,24 @@ func TestPageDoesNotGoBackAfterAButton(t *testing.T) {
 	}
 }
 
+// TestOpenFormLeavesTheSummaryAlone checks that the stream of a form, which has only the frame, is not shared with that of the summary.
+func TestOpenFormLeavesTheSummaryAlone(t *testing.T) {
+	c, s := serve(t, &fake{})
+	b := browser(t, c, s, "anna")
+	var text string
+	for _, path := range []string{"/live", "/live?page=%2F"} {
+		res, err := b.Get(s.URL + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = firstContent(t, res.Body)
+		_ = res.Body.Close()
+	}
+	if !strings.Contains(text, "Nodes and their VMs") {
+		t.Errorf("live update of the summary = %s, want its content", text)
+	}
+}
+
 // firstContent returns the first message of a stream that is not a heartbeat.
 func firstContent(t testing.TB, stream io.Reader) string {
 	t.Helper()

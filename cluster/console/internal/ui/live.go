@@ -146,7 +146,8 @@ type liveParts struct{ main, frame string }
 // that show the user's own jobs or account.
 func (s *Server) content(r *http.Request, u User, at *url.URL) (liveParts, error) {
 	lang, now := i18n.LanguageOf(r), time.Now()
-	key := u.rightsKey() + lang + " " + at.RequestURI()
+	// A form follows only the frame, and has no path. Its RequestURI would be that of the summary.
+	key := u.rightsKey() + lang + " " + at.Path + "?" + at.RawQuery
 	if s.Views[patternOf(at.Path)].Personal {
 		key += " " + u.Name
 	}

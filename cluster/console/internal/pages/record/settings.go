@@ -39,7 +39,7 @@ func settingsPage(a ui.Request) error {
 	var unsent uint64
 	var syslogFault string
 	for _, n := range info.Nodes {
-		state := ui.PanelCell{Sign: "well"}
+		state := ui.PanelCell{Sign: "well", Text: a.T("healthy")}
 		if n.Fault != "" {
 			state = ui.PanelCell{Sign: "risk", Reason: message.Plain(n.Fault)}
 			a.Health = ui.Health{Sign: "risk", Title: a.T("%s does not write its copy of the record.", n.Node)}
