@@ -20,6 +20,7 @@ import (
 	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/protection"
+	"quorate/protection/store"
 )
 
 // The default replication interval, and the default retention of restore points.
@@ -144,7 +145,30 @@ func (h *Sites) removePoints(ctx context.Context, m *member.Member, p *pb.Peer, 
 	for _, point := range slices.Backward(points) {
 		ids = append(ids, point.ID)
 	}
-	return errors.Join(err, st.Remove(ctx, machine, ids...))
+	return errors.Join(err, afterReaders(ctx, func() error { return st.Remove(ctx, machine, ids...) }))
+}
+
+const (
+	// readersTimeout is how long the removal of a replica waits for readers. The user cannot repeat it: the replica has ended.
+	readersTimeout = 30 * time.Second
+	readersRetry   = 200 * time.Millisecond
+)
+
+// afterReaders repeats a removal of restore points while one of them is being read.
+func afterReaders(ctx context.Context, remove func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, readersTimeout)
+	defer cancel()
+	for {
+		err := remove()
+		if !errors.Is(err, store.ErrInUse) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(readersRetry):
+		}
+	}
 }
 
 // ReplicaSync implements the service.
