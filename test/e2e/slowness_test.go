@@ -166,11 +166,11 @@ func TestSlownessOfOnePath(t *testing.T) {
 	}
 }
 
-// TestSlownessOfCPUsAndMemory takes the host's CPUs, and so runs alone. Two causes are left out: the lab has no swap space of its own,
-// and Debian 12's QEMU cannot throttle a migration without KVM, since the VM must be paused.
-func TestSlownessOfCPUsAndMemory(t *testing.T) {
+// TestSlownessOfCPUs takes the host's CPUs, and so runs alone. It lacks a migration's throttle: without KVM, Debian 12's QEMU must
+// pause the VM instead.
+func TestSlownessOfCPUs(t *testing.T) {
 	s := slownessLab(t)
-	const busy, swapping = "busy", "swapping"
+	const busy = "busy"
 	s.CreateMachine(busy, guest.Options{Busy: true})
 	s.Boot(busy)
 	awaitCause(t, s, busy, "no-kvm")
@@ -180,8 +180,12 @@ func TestSlownessOfCPUsAndMemory(t *testing.T) {
 	}
 	awaitCause(t, s, busy, "host-cpus")
 	s.Sh("s1", "touch /run/enough")
-	s.Must("s1", "vm", "stop", busy, "--hard")
+}
 
+// TestSlownessOfMemory lets a guest swap. The lab's nodes cannot, since they have no swap space of their own.
+func TestSlownessOfMemory(t *testing.T) {
+	s := slownessLab(t)
+	const swapping = "swapping"
 	s.CreateMachine(swapping, guest.Options{Script: swapForever})
 	s.Must("s1", "vm", "disk", "add", swapping, "--size", "256MiB", "--bus", "virtio")
 	s.Boot(swapping)
