@@ -129,7 +129,8 @@ func TestSlownessOnANarrowLink(t *testing.T) {
 	s.CreateMachine(neighbour, guest.Options{Script: readForever}, "--volume", "Volume1")
 	s.Must("s1", "vm", "disk", "add", neighbour, "--size", fmt.Sprint(dataMiB, "MiB"), "--bus", "virtio")
 
-	fill := fmt.Sprintf("dd if=/dev/urandom of=/ClusterStorage/Volume1/%s/disk1.raw bs=4M count=%d oflag=direct conv=notrunc", neighbour, dataMiB/4)
+	fill := fmt.Sprintf("dd if=/dev/urandom of=/ClusterStorage/Volume1/%s/disk1.raw bs=4M count=%d oflag=direct conv=notrunc",
+		neighbour, dataMiB/4)
 	filled := inBackground(t, s, "s1", fill)
 	awaitCause(t, s, vm, "other-io")
 	filled()
