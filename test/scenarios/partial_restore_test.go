@@ -61,7 +61,7 @@ func backupSingleDisk(s *stage.Stage) {
 	writeLabel(s, vm, "disk1.raw", "first")
 	writeLabel(s, vm, "disk2.raw", "swap1")
 	s.Must("s1", "backup", "schedule", "--every", "1d", "--verify-every", "7d", "--verify-boot", "--verify-expect", "tick")
-	s.Eventually("the report has the verification", func() error {
+	s.AfterBoot("the report has the verification", func() error {
 		if out := s.Must("s1", "backup", "report"); !strings.Contains(out, "is intact and boots") {
 			return errors.New(out)
 		}
