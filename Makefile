@@ -11,12 +11,12 @@ VERSION ?= $(RELEASE)$(shell git describe --exact-match --match 'v$(RELEASE)' --
 	TZ=UTC git show -s --date=format-local:%Y%m%d%H%M%S --format=-%cd.g%h 2>/dev/null)
 LDFLAGS := -X quorate/cluster.Version=$(VERSION) -X main.version=$(VERSION)
 # Packages whose tests start a lab. They run one at a time and not beside others, because a lab can fail from load alone.
-# Only their tests are retried, and those of test/trio, whose lab is three nodes in one process.
-LAB     := ./test/e2e ./test/scenarios ./test/chaos ./test/lab
+# That of test/trio is three nodes in one process. Only their tests are retried, and those of cluster/keeper, whose leases last 0.6 s.
+LAB     := ./test/e2e ./test/scenarios ./test/chaos ./test/lab ./test/trio
 # Packages whose tests compute for long and do not depend on time. They use the CPU time that the labs leave idle.
 COMPUTING := ./test/sim ./test ./test/installed ./cluster ./csv ./csv/volume ./resources ./quorum ./migration
 # The other packages that take longest. They start first, so that the short ones fill the gaps.
-LONGEST := ./test/trio ./resources/vm ./migration/agent ./cluster/console ./cluster/keeper ./cluster/node ./disk/iscsi
+LONGEST := ./resources/vm ./migration/agent ./cluster/console ./cluster/keeper ./cluster/node ./disk/iscsi
 # Packages whose tests need root or QEMU throughout, or mostly wait for real time. `make quick` leaves them out.
 NOT_QUICK := ^quorate/(test/|cluster/(checkpoint|console|keeper|node)$$|csv/mount|disk/iscsi|migration/agent|protection/(capture|store)$$|resources/(vm|service)$$)
 # The packages that build QEMU's command line or send commands to it.
@@ -96,7 +96,7 @@ quick: deps ## the tests that need neither root nor QEMU
 
 .PHONY: test
 test: test-deps build ## the tests of all packages, the simulator, the end-to-end tests and the main scenarios
-	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(RUNNER) -retry '^quorate/test/(e2e|scenarios|chaos|lab|trio)$$' -- \
+	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(RUNNER) -retry '^quorate/(test/(e2e|scenarios|chaos|lab|trio)|cluster/keeper)$$' -- \
 	  -background -count=1 -vet=off -p=2 -timeout=60m $(COMPUTING) + \
 	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(LAB) + -count=1 -vet=off -p=3 -parallel=4 -timeout=$(if $(QUORATE_ALL),60m,25m) $(LONGEST) ./...
 
