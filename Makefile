@@ -11,7 +11,7 @@ VERSION ?= $(RELEASE)$(shell git describe --exact-match --match 'v$(RELEASE)' --
 	TZ=UTC git show -s --date=format-local:%Y%m%d%H%M%S --format=-%cd.g%h 2>/dev/null)
 LDFLAGS := -X quorate/cluster.Version=$(VERSION) -X main.version=$(VERSION)
 # Packages whose tests start a lab. They run one at a time and not beside others, because a lab can fail from load alone.
-# That of test/trio is three nodes in one process. Only their tests are retried, and those of cluster/keeper, whose leases last 0.6 s.
+# The lab of test/trio is three nodes in one process. Only these packages and cluster/keeper, whose leases last 0.6 s, are retried.
 LAB     := ./test/e2e ./test/scenarios ./test/chaos ./test/lab ./test/trio
 # Packages whose tests compute for long and do not depend on time. They use the CPU time that the labs leave idle.
 COMPUTING := ./test/sim ./test ./test/installed ./cluster ./csv ./csv/volume ./resources ./quorum ./migration
