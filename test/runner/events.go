@@ -50,6 +50,14 @@ func (rs results) sortedIDs() []testID {
 	return slices.SortedFunc(maps.Keys(rs), func(a, b testID) int { return cmp.Compare(a.String(), b.String()) })
 }
 
+// anyEnded reports whether a test, or a subtest, of the packages has passed or failed.
+func (rs results) anyEnded(packages []string, subtest bool) bool {
+	return slices.ContainsFunc(rs.sortedIDs(), func(id testID) bool {
+		counts := slices.Contains(packages, id.pkg) && id.test != "" && (!subtest || id != id.topLevel())
+		return counts && (rs[id].action == passed || rs[id].action == failed)
+	})
+}
+
 // stallsOf returns the fewest moments at which the machine must have stalled to explain the failures. One stall fails all tests that run
 // at that time.
 func (rs results) stallsOf(failures []testID) (stalls int) {
@@ -110,6 +118,9 @@ func (r *runner) record(rs results, line []byte) {
 	res := rs[id]
 	switch e.Action {
 	case "output":
+		if r.verbose {
+			fmt.Fprint(r.out, e.Output)
+		}
 		if !strings.HasPrefix(e.Output, "=== ") && e.Output != "PASS\n" {
 			res.output = append(res.output, e.Output)
 		}
@@ -120,7 +131,7 @@ func (r *runner) record(rs results, line []byte) {
 	case passed, failed, skipped:
 		res.action, res.seconds = e.Action, e.Elapsed
 		res.ended = time.Now()
-		if e.Action == failed || id.test == "" {
+		if !r.verbose && (e.Action == failed || id.test == "") {
 			fmt.Fprint(r.out, strings.Join(res.output, ""))
 		}
 	}

@@ -23,6 +23,7 @@ const maxStalls = 3
 type runner struct {
 	dir      string // of the module; empty for the working directory
 	out, log io.Writer
+	verbose  bool
 	strict   bool
 	retry    *regexp.Regexp // nil: no test is retried
 	slowest  int
@@ -43,6 +44,9 @@ func (r *runner) run(ctx context.Context, groups []group) error {
 			return err
 		}
 		for _, p := range matching {
+			if selects, _ := g.selection(); selects {
+				p.tests = nil
+			}
 			if _, taken := declared[p.path]; !taken {
 				declared[p.path], packages[i] = p.tests, append(packages[i], p.path)
 			}
@@ -56,6 +60,11 @@ func (r *runner) run(ctx context.Context, groups []group) error {
 		return err
 	}
 	problems := r.problems(declared)
+	for i, g := range groups {
+		if selects, subtests := g.selection(); selects && !r.results.anyEnded(packages[i], subtests) {
+			problems = append(problems, "NO TEST RAN "+strings.Join(slices.Concat(g.patterns, g.flags), " "))
+		}
+	}
 	r.summarize(time.Since(began), problems)
 	if len(problems) > 0 {
 		return fmt.Errorf("%d tests or packages did not pass", len(problems))
@@ -78,7 +87,7 @@ func (r *runner) runGroups(ctx context.Context, groups []group, packages [][]str
 	inBackground, errs := make([]results, len(groups)), make([]error, len(groups))
 	var background sync.WaitGroup
 	for i, g := range groups {
-		args := slices.Concat(g.flags, packages[i])
+		args := slices.Concat(packages[i], g.flags) // the tests' own flags must follow the packages (`go help testflag`)
 		if g.background {
 			background.Go(func() { inBackground[i], errs[i] = r.goTest(ctx, args, startInBackground) })
 			continue
@@ -113,7 +122,8 @@ func (r *runner) retryFailures(ctx context.Context, g group, first results) erro
 	r.stalls += stalls
 	for _, id := range failures {
 		fmt.Fprintln(r.out, "retrying", id)
-		second, err := r.goTest(ctx, slices.Concat(g.flags, []string{"-count=1", "-run=^" + id.test + "$", id.pkg}), (*exec.Cmd).Start)
+		args := slices.Concat([]string{id.pkg}, g.flags, []string{"-count=1", "-run=^" + id.test + "$"})
+		second, err := r.goTest(ctx, args, (*exec.Cmd).Start)
 		if err != nil {
 			return err
 		}

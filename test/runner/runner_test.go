@@ -24,7 +24,7 @@ func flake(t *testing.T) {
 
 func TestVerdicts(t *testing.T) {
 	for _, c := range []struct {
-		name, source, retry       string
+		name, source, retry, flag string
 		strict, green, background bool
 		line                      string
 	}{
@@ -42,6 +42,9 @@ func TestVerdicts(t *testing.T) {
 		},
 		{name: "background", source: `func TestA(t *testing.T) {}`, background: true, green: true, line: "1 passed"},
 		{name: "flaky in the background", source: `func TestA(t *testing.T) { flake(t) }`, background: true, line: "FAILED lab TestA"},
+		{name: "selection", source: `func TestA(t *testing.T) {}; func TestB(t *testing.T) {}`, flag: "-run=A", green: true, line: "1 passed"},
+		{name: "no such subtest", source: `func TestA(t *testing.T) { t.Run("a", flake) }`, flag: "-run=A/b", line: "NO TEST RAN"},
+		{name: "selection is skipped", source: `func TestA(t *testing.T) { t.Skip("on request: x") }`, flag: "-run=A", line: "NO TEST RAN"},
 		{name: "TestMain runs nothing", source: `func TestMain(*testing.M) {}; func TestA(t *testing.T) {}`, line: "DID NOT RUN lab TestA"},
 		{name: "TestMain fails", source: `func TestMain(m *testing.M) { m.Run(); os.Exit(1) }; func TestA(t *testing.T) {}`, line: "FAILED lab"},
 		{name: "no compilation", source: `func TestA(t *testing.T) { undefined() }`, retry: "lab", line: "DID NOT RUN lab TestA"},
@@ -64,7 +67,7 @@ func TestVerdicts(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			args := []string{"-count=1", "-vet=off", "./..."}
+			args := strings.Fields("-count=1 -vet=off ./... " + c.flag)
 			if c.background {
 				args = append(args, "-background")
 			}
