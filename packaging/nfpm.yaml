@@ -14,7 +14,7 @@ priority: optional
 
 # All supported distributions read zstd, and gzip takes many times longer.
 deb: {compression: zstd}
-rpm: {compression: zstd}
+rpm: {compression: zstd, buildhost: localhost}
 
 contents:
   - {src: "${FILES}/clusterd", dst: /usr/sbin/clusterd, expand: true, file_info: {mode: 0755}}
@@ -25,7 +25,7 @@ contents:
   - {src: packaging/clusterd.yaml, dst: /etc/quorate/clusterd.yaml, type: "config|noreplace", file_info: {mode: 0600}}
   - {src: packaging/noded.yaml, dst: /etc/quorate/noded.yaml, type: "config|noreplace", file_info: {mode: 0600}}
 
-  - {src: packaging/systemd, dst: /usr/lib/systemd/system, type: tree}
+  - {src: "${FILES}/systemd", dst: /usr/lib/systemd/system, type: tree, expand: true}
   - {src: packaging/quorate-tap.link, dst: /usr/lib/systemd/network/50-quorate-tap.link, file_info: {mode: 0644}}
   - {src: packaging/sysctl.conf, dst: /usr/lib/sysctl.d/60-quorate.conf, file_info: {mode: 0644}}
   - {src: packaging/drain, dst: /usr/lib/quorate/drain, file_info: {mode: 0755}}
