@@ -8,11 +8,12 @@ PROTOS  := $(shell git ls-files '*.proto')
 # version in that file, and later ones have higher numbers, so that packages of each replace earlier ones.
 RELEASE := $(shell cat VERSION)
 VERSION ?= $(RELEASE)$(shell git describe --exact-match --match 'v$(RELEASE)' --dirty=. 2>/dev/null | grep -qx 'v$(RELEASE)' || \
-	TZ=UTC git show -s --date=format-local:%Y%m%d%H%M%S --format=-%cd.g%h 2>/dev/null)
+	TZ=UTC git show -s --abbrev=8 --date=format-local:%Y%m%d%H%M%S --format=-%cd.g%h 2>/dev/null)
 LDFLAGS := -X quorate/cluster.Version=$(VERSION) -X main.version=$(VERSION)
 # Packages whose tests start a lab. They run one at a time and not beside others, because a lab can fail from load alone.
 # The lab of test/trio is three nodes in one process. Only these packages and cluster/keeper, whose leases last 0.6 s, are retried.
 LAB     := ./test/e2e ./test/scenarios ./test/chaos ./test/lab ./test/trio
+RETRY   := -retry '^quorate/(test/(e2e|scenarios|chaos|lab|trio)|cluster/keeper)$$'
 # Packages whose tests compute for long and do not depend on time. They use the CPU time that the labs leave idle.
 COMPUTING := ./test/sim ./test ./test/installed ./cluster ./csv ./csv/volume ./resources ./quorum ./migration
 # The other packages that take longest. They start first, so that the short ones fill the gaps.
@@ -29,6 +30,8 @@ SIM_FROM  ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null || date +%s)
 LINT    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 # If CI is set, a test that is skipped for a missing program or privilege fails the run.
 RUNNER  := $(GO) run ./test/runner $(if $(CI),-strict) $(if $(SLOWEST),-slowest $(SLOWEST)) $(if $(EVENTS),-log $(EVENTS))
+TEST         := $(RUNNER) -- -count=1 -vet=off
+VERBOSE_TEST := $(RUNNER) -v -- -count=1 -vet=off
 
 # The product's packages that start goroutines or use locks, in their code or in their tests.
 CONCURRENT = $(addprefix ./,$(sort $(dir $(shell git grep -lE '^\s*go [a-z]|\.Go\b|sync\.(RW)?Mutex' -- '*.go' ':!test/' ':!*.pb.go'))))
@@ -94,6 +97,10 @@ sources: deps ## the archive of sources that must be published beside the packag
 	@mkdir -p $(BIN)
 	@packaging/sources '$(VERSION)' '$(abspath $(BIN))'
 
+.PHONY: release
+release: ## build all that users download from the last commit, in bin/release; KEY=file signs the image; needs root
+	@packaging/release '$(abspath $(BIN))/release'
+
 .PHONY: demo
 demo: lab-deps build ## a live demo on this host: create a cluster, migrate a VM, cut the power
 	@$(GO) build -o $(BIN)/demo ./test/demo
@@ -105,20 +112,23 @@ quick: deps ## the tests that need neither root nor QEMU
 
 .PHONY: test
 test: test-deps build ## the tests of all packages, the simulator, the end-to-end tests and the main scenarios
-	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(RUNNER) -retry '^quorate/(test/(e2e|scenarios|chaos|lab|trio)|cluster/keeper)$$' -- \
+	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(RUNNER) $(RETRY) -- \
 	  -background -count=1 -vet=off -p=2 -timeout=60m $(COMPUTING) + \
 	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(LAB) + -count=1 -vet=off -p=3 -parallel=4 -timeout=$(if $(QUORATE_ALL),60m,25m) $(LONGEST) ./...
 
 .PHONY: test-with-servers
 test-with-servers: ## the tests that need sshd, PostgreSQL, Samba, OpenLDAP or Pebble; their packages are installed, and may start these servers
 	@.ci/packages --servers
-	QUORATE_WITH_SERVERS=1 $(GO) test -count=1 -vet=off -run 'WithServer$$' $(WITH_SERVERS)
+	QUORATE_WITH_SERVERS=1 $(TEST) -run='WithServer$$' $(WITH_SERVERS)
 
 .PHONY: test-all
-test-all: ## every suite, also the slow tests and those on emulated servers: several hours
-	$(MAKE) check test-with-servers
-	QUORATE_ALL=1 QUORATE_GUEST=1 $(MAKE) test SIM_FRESH=30
-	$(MAKE) -j1 race RACE_FLAGS= sim-mutants cover scenarios test-pairs test-states test-slowness chaos test-ansible test-nfs test-smb test-chores test-systemd test-newer-qemu test-real-provider test-nvme test-lio test-package test-servers test-appliance
+test-all: ## every suite, with a table of the results; continues an interrupted run on the same source; SUITES=names for some of them
+	@$(GO) build -o $(BIN)/tools/ ./test/all
+	@$(BIN)/tools/all $(BIN)/test-all '$(SUITES)'
+
+.PHONY: test-results
+test-results: ## the table of `make test-all` so far
+	@$(GO) run ./test/all -table $(BIN)/test-all
 
 .PHONY: fuzz
 fuzz: deps ## run all fuzzers, for MINUTES=10 together
@@ -127,24 +137,24 @@ fuzz: deps ## run all fuzzers, for MINUTES=10 together
 .PHONY: scenarios
 scenarios: lab-deps build ## failure scenarios on the lab, with a log of each step; RUN=name for some of them; installs sshd: 90 minutes
 	@.ci/packages --tests openssh-server
-	$(GO) test -v -count=1 -timeout 180m ./test/scenarios -all -run 'TestScenarios/($(RUN))'
+	$(VERBOSE_TEST) -timeout=180m ./test/scenarios -all -run='TestScenarios/($(RUN))'
 
 .PHONY: test-pairs
 test-pairs: lab-deps ## every ordered pair of operations on one VM, on the lab; RUN=first/second for some of them: half an hour
-	QUORATE_PAIRS=1 $(GO) test -count=1 -parallel 4 -timeout 90m ./test/pairs -skip TestEveryState -run '/$(RUN)'
+	QUORATE_PAIRS=1 $(TEST) -parallel=4 -timeout=90m ./test/pairs -skip=TestEveryState -run='/$(RUN)'
 
 .PHONY: test-states
 test-states: lab-deps ## every operation on a VM in every state, on the lab; RUN=state/operation for some of them
-	QUORATE_PAIRS=1 $(GO) test -count=1 -parallel 4 -timeout 60m ./test/pairs -run 'TestEveryState/$(RUN)'
+	QUORATE_PAIRS=1 $(TEST) -parallel=4 -timeout=60m ./test/pairs -run='TestEveryState/$(RUN)'
 
 .PHONY: chaos
 chaos: lab-deps build ## random commands and faults on the lab; SEED=n MINUTES=5 FAULTS=all WITHOUT=operations PROGRAMS=bin of another commit
-	$(GO) test -v -count=1 -timeout 0 ./test/chaos -run TestChaos -args -seed $(or $(SEED),1) -minutes $(or $(MINUTES),5) \
-	  -faults '$(or $(FAULTS),all)' -without '$(WITHOUT)' -bin '$(abspath $(or $(PROGRAMS),$(BIN)))'
+	$(VERBOSE_TEST) -timeout=0 ./test/chaos -run=TestChaos -seed=$(or $(SEED),1) -minutes=$(or $(MINUTES),5) \
+	  -faults='$(or $(FAULTS),all)' -without='$(WITHOUT)' -bin='$(abspath $(or $(PROGRAMS),$(BIN)))'
 
 .PHONY: race
 race: test-deps ## the packages with goroutines under the race detector, without the longest tests; RACE_FLAGS= for all
-	$(RUNNER) -- -race $(RACE_FLAGS) -vet=off -p=3 -parallel=4 -timeout=40m $(CONCURRENT)
+	$(RUNNER) -- -race $(RACE_FLAGS) -count=1 -vet=off -p=3 -parallel=4 -timeout=40m $(CONCURRENT)
 
 .PHONY: race-quick
 race-quick: ## the same without the packages that take longest
@@ -152,7 +162,7 @@ race-quick: ## the same without the packages that take longest
 
 .PHONY: check
 check: lint accessible ## `make lint accessible`, and the rules of the repository: import directions, package docs, the manual
-	$(GO) test -count=1 -vet=off ./test
+	$(TEST) ./test
 
 .PHONY: lint
 lint: test-deps ## format, lint with the checks of go vet, types of scripts, generated code
@@ -163,7 +173,7 @@ lint: test-deps ## format, lint with the checks of go vet, types of scripts, gen
 
 .PHONY: accessible
 accessible: test-deps ## the accessibility of the console's pages, in a browser
-	QUORATE_ALL=1 $(GO) test -count=1 -vet=off -timeout 30m ./cluster/console -run TestPagesAreAccessible
+	QUORATE_ALL=1 $(TEST) -timeout=30m ./cluster/console -run=TestPagesAreAccessible
 
 .PHONY: sim
 sim: ## simulate clusters: the fixed seeds, or SEED=n with its event log
@@ -171,8 +181,8 @@ sim: ## simulate clusters: the fixed seeds, or SEED=n with its event log
 
 .PHONY: sim-mutants
 sim-mutants: ## inject one bug at a time into the product: the simulator must detect each
-	$(GO) test -vet=off -tags mutants ./test/sim -run TestMutantsAreCaught -v -timeout 60m
-	$(GO) test -vet=off -tags mutants ./cluster/api -run TestMutantsAreCaught -v
+	$(VERBOSE_TEST) -tags=mutants ./test/sim -run=TestMutantsAreCaught -timeout=60m
+	$(VERBOSE_TEST) -tags=mutants ./cluster/api -run=TestMutantsAreCaught
 
 # The decision logic is pure, and is covered by its own tests and by the simulator's fixed seeds.
 PURE  := ./cluster ./quorum ./migration ./csv ./csv/volume ./resources
@@ -221,89 +231,96 @@ bench-failover: lab-deps build ## time from power cut to VM start, compared with
 
 .PHONY: test-nfs
 test-nfs: lab-deps ## a witness, a directory and a group that moves, on real NFS servers, in a QEMU VM: 5 minutes
-	QUORATE_NFS=1 $(GO) test -count=1 -v -timeout 20m ./test/nfs
+	QUORATE_NFS=1 $(VERBOSE_TEST) -timeout=20m ./test/nfs
 
 .PHONY: test-smb
 test-smb: lab-deps ## backups on a Samba share that hangs, fills up and changes its password, in a QEMU VM; installs samba: 3 minutes
 	@.ci/packages samba
-	QUORATE_SMB=1 $(GO) test -count=1 -v -timeout 20m ./test/smb
+	QUORATE_SMB=1 $(VERBOSE_TEST) -timeout=20m ./test/smb
 
 .PHONY: test-chores
 test-chores: test-deps ## an owner's chores in Chromium, against real servers, whose packages are installed and may start them; RUN=name
 	@.ci/packages fence-agents ipmitool nut-server openipmi openssl pebble samba samba-ad-dc samba-ad-provision
-	QUORATE_CHORES=1 test/real-provider $(GO) test -count=1 -vet=off -v -p 1 -timeout 30m -run '^TestChore$(RUN)' \
+	QUORATE_CHORES=1 test/real-provider $(VERBOSE_TEST) -p=1 -timeout=30m -run='^TestChore$(RUN)' \
 	  ./cluster/node ./test/trio ./test/smb
 
 .PHONY: test-package
 test-package: lab-deps ## the package from a clone, in a new Debian: a cluster, a volume, a running VM
-	QUORATE_FRESH=1 $(GO) test -count=1 -v -timeout 30m -run TestInFreshDebian ./test/installed
+	QUORATE_FRESH=1 $(VERBOSE_TEST) -timeout=30m -run=TestInFreshDebian ./test/installed
+
+.PHONY: test-release
+test-release: deps ## `make release`, its checksums and its components; a second build of the programs must be identical
+	QUORATE_RELEASE=1 $(VERBOSE_TEST) -timeout=90m -run='^TestRelease$$' ./test/installed
 
 .PHONY: test-ansible
 test-ansible: lab-deps ## the Ansible role on the lab: a cluster from an inventory, another server, an upgrade: 3 minutes
-	QUORATE_ANSIBLE=1 $(GO) test -count=1 -v -timeout 30m ./test/ansible
+	QUORATE_ANSIBLE=1 $(VERBOSE_TEST) -timeout=30m ./test/ansible
 
 .PHONY: test-dashboard
-test-dashboard: lab-deps ## the dashboard's queries on a lab with a migration and a failover; PROMETHEUS=its program: 2 minutes
-	QUORATE_PROMETHEUS=$(or $(PROMETHEUS),prometheus) $(GO) test -count=1 -v -timeout 20m ./test/e2e -run TestDashboardOnALab
+test-dashboard: lab-deps ## the dashboard's queries on a lab with a migration and a failover; installs Prometheus, or PROMETHEUS=its program: 2 minutes
+	@.ci/packages $(if $(PROMETHEUS),,prometheus)
+	QUORATE_PROMETHEUS=$(or $(PROMETHEUS),prometheus) $(VERBOSE_TEST) -timeout=20m ./test/e2e -run=TestDashboardOnALab
 
 .PHONY: test-slowness
 test-slowness: lab-deps ## causes of slowness on a lab, and their history after the loss of a node: 20 minutes
-	QUORATE_SLOWNESS=1 $(GO) test -count=1 -v -timeout 60m -parallel 3 ./test/e2e -run '^TestSlowness$(RUN)'
+	QUORATE_SLOWNESS=1 $(VERBOSE_TEST) -timeout=60m -parallel=3 ./test/e2e -run='^TestSlowness$(RUN)'
 
 .PHONY: test-systemd
 test-systemd: lab-deps ## units as resources of groups on a real systemd, in a QEMU VM: 5 minutes
-	QUORATE_SYSTEMD=1 $(GO) test -count=1 -v -timeout 20m ./test/systemd
+	QUORATE_SYSTEMD=1 $(VERBOSE_TEST) -timeout=20m ./test/systemd
 
 .PHONY: test-servers
-test-servers: lab-deps package ## the package on two emulated Debian 13 servers with systemd and KVM; RUN=name for some parts: two hours
+test-servers: lab-deps package ## the package on two emulated Debian 13 servers with systemd and KVM; RUN=name or SKIP=name for some parts: two hours
 	@.ci/packages chromium lldpd samba
-	QUORATE_SERVERS=1 QUORATE_SERVERS_KEEP=$(KEEP) $(GO) test -count=1 -v -timeout 300m ./test/servers -run 'TestServers/($(RUN))'
+	QUORATE_SERVERS=1 QUORATE_SERVERS_KEEP=$(KEEP) $(VERBOSE_TEST) -timeout=300m ./test/servers -run='TestServers/($(RUN))' \
+	  $(if $(SKIP),-skip='TestServers/($(SKIP))')
 
 .PHONY: test-appliance
-test-appliance: lab-deps iso-deps ## the ISO image on two emulated servers: installation, updates, boot disks; RUN=name for some parts
+test-appliance: lab-deps iso-deps ## the ISO image on two emulated servers: installation, updates, boot disks; RUN=name or SKIP=name for some parts
 	@.ci/packages chromium lldpd
 	@$(MAKE) --no-print-directory package CLIENTS=
-	QUORATE_APPLIANCE=1 QUORATE_SERVERS_KEEP=$(KEEP) $(GO) test -count=1 -v -timeout 300m ./test/servers -run 'TestAppliance/($(RUN))'
+	QUORATE_APPLIANCE=1 QUORATE_SERVERS_KEEP=$(KEEP) $(VERBOSE_TEST) -timeout=300m ./test/servers -run='TestAppliance/($(RUN))' \
+	  $(if $(SKIP),-skip='TestAppliance/($(SKIP))')
 
 .PHONY: test-newer-qemu
 test-newer-qemu: lab-deps build ## the tests of VMs with the QEMU of Debian 13's backports, which crashes at deprecated commands: 10 minutes
 	@.ci/packages --tests
-	test/newer-qemu $(GO) test -count=1 -p=2 -timeout 40m $(WITH_QEMU)
+	test/newer-qemu $(TEST) -p=2 -timeout=40m $(WITH_QEMU)
 
 .PHONY: test-real-provider
 test-real-provider: deps ## signing in through Glewlwyd of Debian 13, a provider of OpenID Connect; needs root: 1 minute
-	test/real-provider $(GO) test -count=1 -v ./cluster/node -run TestRealProvider
+	test/real-provider $(VERBOSE_TEST) ./cluster/node -run=TestRealProvider
 
 .PHONY: test-nvme
 test-nvme: lab-deps ## fences, lost paths, validate and create on Linux's own target for NVMe over TCP, in a QEMU VM: 8 minutes
-	QUORATE_NVME=1 $(GO) test -count=1 -v -timeout 35m ./test/nvme
+	QUORATE_NVME=1 $(VERBOSE_TEST) -timeout=35m ./test/nvme
 
 # The tests that use an iSCSI target, run against LIO, which is stricter than tgt.
 .PHONY: test-lio
 test-lio: lab-deps ## the gate, fences, validation, witness and volumes on Linux's own iSCSI target, in a QEMU VM: 8 minutes
-	QUORATE_LIO=1 $(GO) test -count=1 -p 1 -v -timeout 20m ./disk/iscsi ./disk/san
-	QUORATE_LIO=1 $(GO) test -count=1 -p 1 -v -timeout 20m -run '^(TestTarget|TestWokenHostOnTgt|TestLIO)$$' ./quorum/witness ./cluster/validate ./cluster/keeper ./test/lab
+	QUORATE_LIO=1 $(VERBOSE_TEST) -p=1 -timeout=20m ./disk/iscsi ./disk/san
+	QUORATE_LIO=1 $(VERBOSE_TEST) -p=1 -timeout=20m -run='^(TestTarget|TestWokenHostOnTgt|TestLIO)$$' ./quorum/witness ./cluster/validate ./cluster/keeper ./test/lab
 
 .PHONY: soak-load
 soak-load: lab-deps build ## ten minutes with every CPU busy: no node may be declared dead
-	$(GO) test -count=1 -v -timeout 20m ./test/scenarios -run TestSoakLoad -args -soak-load 10m
+	$(VERBOSE_TEST) -timeout=20m ./test/scenarios -run=TestSoakLoad -soak-load=10m
 
 .PHONY: soak-moves
 soak-moves: lab-deps ## migrate a busy VM back and forth MOVES=200 times, and break a migration in every way at every phase: 20 minutes
-	QUORATE_ALL=1 $(GO) test -count=1 -v -timeout 60m ./migration/agent -run 'TestManyMoves|TestEveryPhase' -moves $(or $(MOVES),200)
+	QUORATE_ALL=1 $(VERBOSE_TEST) -timeout=60m ./migration/agent -run='TestManyMoves|TestEveryPhase' -moves=$(or $(MOVES),200)
 
 .PHONY: soak-volumes
 soak-volumes: lab-deps build ## two nodes write to one file of a volume, and its coordinator is lost 20 times under a running VM: 7 minutes
 	@.ci/packages --tests
-	$(GO) test -count=1 -v -timeout 40m ./test/scenarios -run TestSoakVolumes -args -soak-volumes $(or $(TIMES),20)
+	$(VERBOSE_TEST) -timeout=40m ./test/scenarios -run=TestSoakVolumes -soak-volumes=$(or $(TIMES),20)
 
 .PHONY: soak-power
 soak-power: lab-deps ## a volume's coordinator, a node, or all lose power between any two I/Os, in SEEDS=40 histories
-	$(GO) test -count=1 -v -timeout 60m ./csv/mount -run TestPowerLoss -args -power-losses $(or $(SEEDS),40)
+	$(VERBOSE_TEST) -timeout=60m ./csv/mount -run=TestPowerLoss -power-losses=$(or $(SEEDS),40)
 
 .PHONY: soak-fences
 soak-fences: lab-deps ## fence a node with 64 writes in flight: live, killed, stopped, the target restarted, on two paths, RUNS=100 of each
-	QUORATE_FENCE_RUNS=$(or $(RUNS),100) $(GO) test -count=1 -v -timeout 60m ./disk/iscsi -run TestLateWrites
+	QUORATE_FENCE_RUNS=$(or $(RUNS),100) $(VERBOSE_TEST) -timeout=60m ./disk/iscsi -run=TestLateWrites
 
 .PHONY: lab
 lab: lab-deps build ## start a lab cluster on this host and leave it running

@@ -1,0 +1,147 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// cleanupTime is how long an interrupted suite may take to end.
+const cleanupTime = 30 * time.Second
+
+var errInterrupted = errors.New("the run was interrupted; `make test-all` continues it")
+
+type run struct {
+	source    string // the directory of the Makefile
+	results   string // has a directory for each tree
+	onlyTable bool
+	out       io.Writer
+	suitesOf  func(tree string) []suite
+
+	tree string
+}
+
+func (r *run) dir() string { return filepath.Join(r.results, r.tree) }
+
+func (r *run) execute(ctx context.Context, names []string) (err error) {
+	if r.tree, err = treeOf(ctx, r.source); err != nil {
+		return err
+	}
+	suites := r.suitesOf(r.tree)
+	wanted, err := selectSuites(suites, names)
+	if err != nil {
+		return err
+	}
+	repeatFailed := len(wanted) > 0
+	if len(wanted) == 0 {
+		wanted = suites
+	}
+	var stopped error
+	if !r.onlyTable {
+		stopped = r.runSuites(ctx, wanted, repeatFailed)
+	}
+	rs, err := loadResults(r.dir())
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(r.out, "\nResults of the tree %s:\n\n", r.tree)
+	if err := errors.Join(stopped, rs.writeTable(r.out, suites)); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(wanted, func(s suite) bool { return rs.outcome(s) != passed }) {
+		return errors.New("not every suite has passed")
+	}
+	return nil
+}
+
+func (r *run) runSuites(ctx context.Context, suites []suite, repeatFailed bool) error {
+	if err := os.MkdirAll(r.dir(), 0o755); err != nil {
+		return err
+	}
+	lock, err := os.Open(r.results)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		return fmt.Errorf("cannot lock %s (%w); wait for the other run, or interrupt it", r.results, err)
+	}
+	rs, err := loadResults(r.dir())
+	if err != nil {
+		return err
+	}
+	for _, s := range suites {
+		if outcome := rs.outcome(s); outcome == passed || outcome != notRun && !repeatFailed {
+			continue
+		}
+		result, err := r.attempt(ctx, s, len(rs[s.name])+1)
+		if ctx.Err() != nil {
+			return errInterrupted
+		}
+		if err != nil {
+			return err
+		}
+		rs[s.name] = append(rs[s.name], result)
+		if err := rs.save(r.dir()); err != nil {
+			return err
+		}
+		fmt.Fprintf(r.out, "%s %s after %.1f minutes\n", s.name, rs.outcome(s), result.Minutes)
+	}
+	return nil
+}
+
+// attempt runs a suite. An error means that the attempt says nothing about the tree.
+func (r *run) attempt(ctx context.Context, s suite, number int) (attempt, error) {
+	makefile, err := os.ReadFile(filepath.Join(r.source, "Makefile"))
+	if err != nil {
+		return attempt{}, err
+	}
+	log, err := os.Create(filepath.Join(r.dir(), fmt.Sprintf("%s.%d.log", s.name, number)))
+	if err != nil {
+		return attempt{}, err
+	}
+	defer log.Close()
+	fmt.Fprintf(r.out, "%s: make %s, with its output in %s\n", s.name, s.arguments, log.Name())
+	cmd := exec.CommandContext(ctx, "make", strings.Fields(s.arguments)...)
+	cmd.Dir = r.source
+	cmd.Env = environment(os.Environ(), makefile)
+	cmd.Stdout, cmd.Stderr = log, log
+	// In its own process group, the suite gets a signal only after this program has noted the interruption.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
+	cmd.WaitDelay = cleanupTime
+	began := time.Now()
+	if err := cmd.Start(); err != nil {
+		return attempt{}, err
+	}
+	err = cmd.Wait()
+	result := attempt{Passed: err == nil, Minutes: time.Since(began).Minutes(), Log: log.Name()}
+	tree, err := treeOf(ctx, r.source)
+	if err == nil && tree != r.tree {
+		err = fmt.Errorf("the source changed while %s ran, so it has no result; see `git status` and %s", s.name, log.Name())
+	}
+	return result, err
+}
+
+// environment leaves out the variables that could narrow a suite, such as RUN. CI makes a test fail if it lacks a program or privilege.
+func environment(inherited []string, makefile []byte) []string {
+	env := []string{"CI=1"}
+	for _, entry := range inherited {
+		name, _, _ := strings.Cut(entry, "=")
+		namesProgram := name == "GO" || name == "PROMETHEUS"
+		isOption := bytes.Contains(makefile, []byte("$("+name+")")) && !namesProgram
+		if !isOption && name != "CI" && !strings.HasPrefix(name, "MAKE") && !strings.HasPrefix(name, "QUORATE_") {
+			env = append(env, entry)
+		}
+	}
+	return env
+}
