@@ -15,7 +15,7 @@ func isRefusedVote(m *raftpb.Message) bool {
 	return m.GetReject() && (m.GetType() == raftpb.MsgPreVoteResp || m.GetType() == raftpb.MsgVoteResp)
 }
 
-// addCommit adds the last applied entry to refused votes, and drops the response to the heartbeat of learnCommit.
+// addCommit adds the last applied entry to refused votes, and drops the response to the message of learnCommit.
 func (c *Core) addCommit(ms []*raftpb.Message) []*raftpb.Message {
 	for _, m := range ms {
 		if !isRefusedVote(m) {
@@ -33,7 +33,8 @@ func (c *Core) addCommit(ms []*raftpb.Message) []*raftpb.Message {
 }
 
 // learnCommit commits up to the entry that a refusal names. Two logs that have an entry with the same index and term are equal up to it
-// (the Raft paper, section 5.3). Only a heartbeat raises raft's commit index, so this one comes from no leader.
+// (the Raft paper, section 5.3). raft learns of a commit only from a leader's message, so it gets an empty append from no leader. raft
+// compares that with its whole log, in which an entry that is not written yet may have replaced the stored one. It would trust a heartbeat.
 func (c *Core) learnCommit(m *raftpb.Message) error {
 	if !isRefusedVote(m) || len(c.conf.GetVotersOutgoing()) == 0 {
 		return nil
@@ -44,5 +45,7 @@ func (c *Core) learnCommit(m *raftpb.Message) error {
 	if !hasEntry || status.Lead != raft.None || m.GetCommit() <= status.GetCommit() {
 		return nil
 	}
-	return c.rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), To: m.To, Term: new(status.GetTerm()), Commit: m.Commit})
+	return c.rn.Step(&raftpb.Message{
+		Type: raftpb.MsgApp.Enum(), To: m.To, Term: new(status.GetTerm()), Index: m.Commit, LogTerm: m.LogTerm, Commit: m.Commit,
+	})
 }

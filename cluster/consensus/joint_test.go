@@ -179,6 +179,40 @@ func TestLastVoterLearnsThatTheJointConfigurationHasEnded(t *testing.T) {
 	}
 }
 
+// TestRefusalCommitsNoEntryThatWasJustReplaced has figure 8 of the Raft paper: a late message of the leader of term 3 replaces an entry
+// that term 4 has committed. The refusal arrives before the replacement is written.
+func TestRefusalCommitsNoEntryThatWasJustReplaced(t *testing.T) {
+	enter, err := proto.Marshal(step(raftpb.ConfChangeAddLearnerNode, 1, 2))
+	if err != nil {
+		t.Fatal(err)
+	}
+	log, state, err := OpenLog(t.Context(), newGroup(t, 1, 2, 3, 4, 5).disks[3], logOptions)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := NewCore(CoreConfig{ID: 3, Log: log, State: state, Machine: &list{}, Logger: quiet{}, Send: func([]*raftpb.Message) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := proto.Uint64
+	receive := func(typ raftpb.MessageType, m *raftpb.Message) {
+		m.Type, m.To = typ.Enum(), n(3)
+		if err := c.Step(m); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stored := []*raftpb.Entry{{Type: raftpb.EntryConfChangeV2.Enum(), Term: n(2), Index: n(2), Data: enter}, {Term: n(2), Index: n(3)}}
+	receive(raftpb.MsgApp, &raftpb.Message{From: n(2), Term: n(2), LogTerm: n(1), Index: n(1), Commit: n(2), Entries: stored})
+	processAll(t, c)
+	replacement := []*raftpb.Entry{{Term: n(3), Index: n(3)}}
+	receive(raftpb.MsgApp, &raftpb.Message{From: n(5), Term: n(3), LogTerm: n(2), Index: n(2), Commit: n(2), Entries: replacement})
+	receive(raftpb.MsgPreVoteResp, &raftpb.Message{From: n(1), Term: n(4), Reject: new(true), Commit: n(3), LogTerm: n(2)})
+	processAll(t, c)
+	if c.applied != 2 {
+		t.Errorf("the voter has applied up to entry %d, want 2: its entry 3 is not the committed one", c.applied)
+	}
+}
+
 func processAll(t *testing.T, c *Core) {
 	t.Helper()
 	for {
