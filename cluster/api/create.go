@@ -124,6 +124,9 @@ func checkNamed(specs []string) error {
 	if len(specs) > maxNamed {
 		return rpcerr.Invalid(catalog.TooManyServers.Err(len(specs), maxNamed))
 	}
+	if slices.Contains(trimmed(specs), "") { // an empty host would be dialled as this server
+		return rpcerr.Invalid(catalog.ServerNameEmpty.Err())
+	}
 	return nil
 }
 

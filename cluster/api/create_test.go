@@ -1,6 +1,7 @@
 package api
 
 import (
+	"strings"
 	"testing"
 
 	"quorate/cluster"
@@ -35,6 +36,14 @@ func TestNodeOfAnOlderVersionKeepsTheFormat(t *testing.T) {
 	} {
 		if got := commonFormat(others); got != want {
 			t.Errorf("%d, want %d", got, want)
+		}
+	}
+}
+
+func TestEmptyNodeIsRefused(t *testing.T) {
+	for _, empty := range []string{"", " \t"} {
+		if _, err := (&API{}).openAll(t.Context(), []string{"s1", empty}, nil); err == nil || !strings.Contains(err.Error(), "--node is empty") {
+			t.Errorf("--node s1 --node %q: %v, want an error that the value is empty", empty, err)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (s setupService) withSelf(ctx context.Context, specs []string) ([]string, e
 	}
 	all := []string{""}
 	for _, spec := range specs {
-		if spec != "" && !s.h.isSelf(ctx, spec) {
+		if !s.h.isSelf(ctx, spec) {
 			all = append(all, spec)
 		}
 	}

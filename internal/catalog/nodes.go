@@ -101,6 +101,8 @@ var (
 	NodeWithCause    = phrase("node-with-cause", "node {node}: {cause}")
 	ServerNamedTwice = refusalOf("node", "server-named-twice",
 		"{server} is named twice with --node: name each server once")
+	ServerNameEmpty = refusalOf("node", "server-name-empty",
+		"a value of --node is empty: give the server's enrolment line, name or address")
 	SameServerTwice = refusalOf("node", "same-server-twice",
 		"{server} and {other_server} are the same server, {node}: name each server once with --node")
 	ServersShareName = refusalOf("node", "servers-share-name",
