@@ -260,15 +260,18 @@ func (h *API) SessionCaller(user string, credential []byte) (caller access.Calle
 	if err != nil {
 		return caller, err
 	}
-	m.DB.View(func(s *pb.State) {
-		switch node, isRoot := strings.CutPrefix(user, "root@"); {
-		case !isRoot || len(credential) > 0:
-			caller, err = callerFor(s, user, credential)
-		case slices.ContainsFunc(cluster.SortedNodes(s), func(n *pb.Node) bool { return n.Name == node }):
-			caller = access.Caller{Role: access.Administrator, User: user}
-		default:
-			err = catalog.NodeLeftCluster.Err(node)
-		}
-	})
+	m.DB.View(func(s *pb.State) { caller, err = userOrRoot(s, user, credential) })
 	return caller, err
+}
+
+// userOrRoot is like callerFor, and also knows root on a node, who has no credential.
+func userOrRoot(s *pb.State, user string, credential []byte) (access.Caller, error) {
+	switch node, isRoot := strings.CutPrefix(user, "root@"); {
+	case !isRoot || len(credential) > 0:
+		return callerFor(s, user, credential)
+	case slices.ContainsFunc(cluster.SortedNodes(s), func(n *pb.Node) bool { return n.Name == node }):
+		return access.Caller{Role: access.Administrator, User: user}, nil
+	default:
+		return access.Caller{}, catalog.NodeLeftCluster.Err(node)
+	}
 }

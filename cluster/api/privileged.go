@@ -41,8 +41,8 @@ func (h *API) privileged(next connect.UnaryFunc) connect.UnaryFunc {
 	}
 }
 
-// askedByRoot reports whether root on a node, or an owner as root, has made a request, here or on the node that forwards it. A user of a
-// directory may be named like root@example.com, so the name of the node is checked.
+// askedByRoot reports whether root on a node, or an owner as root, has made a request, here or on the node that forwards it. A node
+// vouches only for its own root.
 func (h *API) askedByRoot(ctx context.Context) (is bool) {
 	caller := access.CallerOf(ctx)
 	if caller.Role == access.Node && caller.Owner {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -164,11 +163,7 @@ func rightsByName(m *member.Member, user string) (caller access.Caller, err erro
 		if account := s.Accounts[user]; account != nil {
 			credential = account.Stamp
 		}
-		if credential == nil && strings.HasPrefix(user, "root@") {
-			caller = access.Caller{Role: access.Administrator, User: user}
-			return
-		}
-		caller, err = callerFor(s, user, credential)
+		caller, err = userOrRoot(s, user, credential)
 	})
 	return caller, denied(err)
 }
