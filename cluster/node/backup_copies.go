@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -22,26 +23,32 @@ const (
 type settingsCopies struct {
 	writing sync.Map // the directories of the targets that are being written to, which may hang
 	work    sync.WaitGroup
+	// dailies remember what each directory has got, so that unchanged settings are not encrypted and written again.
+	dailies map[string]*backup.Daily
 }
 
 // start does not wait, so that a target that hangs delays no other. It leaves out a target from which nothing may be removed, and one
 // with encrypted restore points unless the settings are encrypted too.
 func (c *settingsCopies) start(m *part, s *pb.State) {
+	previous := c.dailies
+	c.dailies = map[string]*backup.Daily{}
 	for _, t := range s.BackupTargets {
 		if t.AppendOnly || len(t.Recipients) > 0 && m.n.opt.BackupPassphrase == "" {
 			continue
 		}
+		daily := cmp.Or(previous[t.Directory], &backup.Daily{Passphrase: m.n.opt.BackupPassphrase})
+		c.dailies[t.Directory] = daily
 		if _, busy := c.writing.LoadOrStore(t.Directory, true); busy {
 			continue
 		}
 		c.work.Go(func() {
 			defer c.writing.Delete(t.Directory)
-			m.agent.ReportJob("the backup of the cluster's settings to "+t.Name, t.Name, m.copySettings(s, t))
+			m.agent.ReportJob("the backup of the cluster's settings to "+t.Name, t.Name, m.copySettings(s, t, daily))
 		})
 	}
 }
 
-func (m *part) copySettings(s *pb.State, t *pb.BackupTarget) error {
+func (m *part) copySettings(s *pb.State, t *pb.BackupTarget, daily *backup.Daily) error {
 	ctx, cancel := context.WithTimeout(m.ctx, targetTimeout)
 	defer cancel()
 	targets := backupjob.Targets{RunDir: m.n.opt.RunDir}
@@ -54,7 +61,7 @@ func (m *part) copySettings(s *pb.State, t *pb.BackupTarget) error {
 	}
 	// Others can write to a target, so a link there must not lead root's files elsewhere.
 	return beneath.In(targets.Folder(t), settingsFolder, 0o700, func(pinned string) error {
-		daily := backup.Daily{Dir: pinned, Passphrase: m.n.opt.BackupPassphrase}
+		daily.Dir = pinned
 		return daily.Write(s, time.Now())
 	})
 }

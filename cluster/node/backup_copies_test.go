@@ -24,7 +24,8 @@ func TestSettingsAreBackedUpToTheTargets(t *testing.T) {
 	plain, vault, unmounted := add("plain", false), add("vault", true), add("unmounted", false)
 	must(t, os.Remove(filepath.Join(unmounted, "quorate-backups.json")))
 	var copies settingsCopies
-	copies.start(a.current(), a.current().db.Clone())
+	state := a.current().db.Clone()
+	copies.start(a.current(), state)
 	copies.work.Wait()
 
 	files, _ := filepath.Glob(filepath.Join(plain, settingsFolder, "*.backup"))
@@ -35,6 +36,13 @@ func TestSettingsAreBackedUpToTheTargets(t *testing.T) {
 	must(t, err)
 	if saved, err := backup.Read(text, ""); err != nil || len(saved.State.BackupTargets) != 3 {
 		t.Errorf("the backup is %v (%v), want the settings with three targets", saved, err)
+	}
+	first, err := os.Stat(files[0])
+	must(t, err)
+	copies.start(a.current(), state)
+	copies.work.Wait()
+	if second, err := os.Stat(files[0]); err != nil || !os.SameFile(first, second) {
+		t.Errorf("the backup was replaced (%v), although the settings have not changed", err)
 	}
 	for _, dir := range []string{vault, unmounted} {
 		if _, err := os.Stat(filepath.Join(dir, settingsFolder)); err == nil {
