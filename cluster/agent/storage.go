@@ -453,7 +453,7 @@ func (v *storageMoves) remove(ctx context.Context, left cluster.RemoveLeftover) 
 	done := make(chan struct{})
 	v.a.spawn(func() {
 		defer close(done)
-		err = v.removeFiles(left)
+		err = v.removeFiles(left, false)
 	})
 	if err := v.a.clock().Wait(ctx, removeTimeout, done, nil); err != nil {
 		return err
@@ -468,7 +468,7 @@ func (v *storageMoves) remove(ctx context.Context, left cluster.RemoveLeftover) 
 
 // removeLeftover removes the leftovers of a finished storage move, and reports the removal.
 func (v *storageMoves) removeLeftover(ctx context.Context, act cluster.RemoveLeftover) error {
-	if err := v.removeFiles(act); err != nil {
+	if err := v.removeFiles(act, true); err != nil {
 		return errors.Join(err, v.a.sleep(ctx, removeTimeout))
 	}
 	_, err := v.a.Propose(ctx, &pb.Command{Kind: &pb.Command_LeftoverRemoved{LeftoverRemoved: &pb.LeftoverRemoved{Move: act.Move}}})

@@ -10,6 +10,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/resources/vm"
 )
 
@@ -101,8 +102,9 @@ func (v *storageMoves) releaseVolumes(ctx context.Context, name string) error {
 	return v.a.SetVolumes(ctx, name, all...)
 }
 
-// removeFiles removes what a move has left. A file that a VM has been given since stays.
-func (v *storageMoves) removeFiles(left cluster.RemoveLeftover) error {
+// removeFiles removes what a move has left. A file that a VM has been given since stays. isLate means that the move has ended, perhaps
+// long ago: the file then also waits for the volumes whose VMs cannot be read.
+func (v *storageMoves) removeFiles(left cluster.RemoveLeftover, isLate bool) error {
 	folder := v.home(left.Volume, left.Folder)
 	if left.File == "" {
 		return v.a.World.Machines.RemoveHome(folder, left.Move)
@@ -111,8 +113,11 @@ func (v *storageMoves) removeFiles(left cluster.RemoveLeftover) error {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(folder, path)
 	}
-	if users, _ := v.a.MediaUsers(); len(users[path]) > 0 {
+	switch users, unknown := v.a.MediaUsers(); {
+	case len(users[path]) > 0:
 		return nil
+	case isLate && len(unknown) > 0:
+		return catalog.ImageMaybeInUse.Err(message.ListOf(unknown, ", "), path)
 	}
 	return vm.RemoveDiskFile(path)
 }
