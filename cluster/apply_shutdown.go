@@ -22,9 +22,6 @@ const (
 	phaseEnded    = pb.ShutdownPhase_SHUTDOWN_PHASE_ENDED
 )
 
-// inShutdown is the reason why something waits during a shutdown.
-const inShutdown = "the cluster is shut down"
-
 // shortUptime is how long a node may wait for the others after a restart of noded without a reboot, and still end a shutdown.
 const shortUptime = time.Hour
 

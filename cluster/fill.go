@@ -19,9 +19,6 @@ const FillFormat = 16
 // AddWithCheckpointsFormat is the format from which the command that adds a VM also adopts its checkpoints, and so its fill.
 const AddWithCheckpointsFormat = 17
 
-// stillCopied is the reason why something waits for a fill.
-const stillCopied = "its disks are still being copied"
-
 // FillDisks serves the incomplete disks of a VM to its process, and copies them. It lasts as long as FillsOn.
 type FillDisks struct{ Group string }
 

@@ -9,6 +9,9 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
+// stillCopied is the reason why something waits for a fill.
+const stillCopied = "its disks are still being copied"
+
 // adoptFill returns the command with which the database learns that the disks of sql are incomplete. The tests of pairs of operations
 // revert to, and delete, the checkpoints that sql already has, so those are kept.
 func adoptFill(d *db) *pb.Command {

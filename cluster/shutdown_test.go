@@ -9,6 +9,9 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
+// inShutdown is the reason why something waits during a shutdown.
+const inShutdown = "the cluster is shut down"
+
 // outage plays a shutdown of the running VMs dc (high priority), sql (medium) and web (low), all on s2.
 type outage struct {
 	*db

@@ -39,7 +39,7 @@ func (t trashRestore) currentTags(ctx context.Context, r vm.Revival, earlier []s
 	if caller.AdministersByTagOnly() {
 		return caller.AdministeredAmong(earlier), message.Text{}
 	}
-	return t.m.CodedConfirmedTags(t.out.Name, earlier, holders)
+	return t.m.ConfirmedTags(t.out.Name, earlier, holders)
 }
 
 // precedes reports whether a holder is the entry itself, or was deleted before it.

@@ -119,13 +119,7 @@ func (h Holders) MakersOf(e Trashed) []Holder {
 
 // ConfirmedTags returns the earlier tags of a VM without those that would bring back a right. A tag that gives somebody a role is kept
 // only if there are holders, and all of them have it. The warning names the tags that were left out.
-func (m *Member) ConfirmedTags(name string, earlier []string, holders []Holder) (tags []string, warning string) {
-	tags, codedWarning := m.CodedConfirmedTags(name, earlier, holders)
-	return tags, codedWarning.String()
-}
-
-// CodedConfirmedTags is ConfirmedTags for texts with codes.
-func (m *Member) CodedConfirmedTags(name string, earlier []string, holders []Holder) (tags []string, warning message.Text) {
+func (m *Member) ConfirmedTags(name string, earlier []string, holders []Holder) (tags []string, warning message.Text) {
 	var dropped []string
 	m.DB.View(func(s *pb.State) {
 		for _, tag := range earlier {

@@ -164,7 +164,7 @@ func (r reading) tagsOfNew(ctx context.Context, p vm.FromPoint, original vm.Sett
 	if !p.Renew && slices.ContainsFunc(holders, func(h member.Holder) bool { return h.Deleted == nil }) {
 		holders = nil // a second VM with the same identity would stay with these users when the first is handed over
 	}
-	tags, warning := r.m.CodedConfirmedTags(to.Name, tags, holders)
+	tags, warning := r.m.ConfirmedTags(to.Name, tags, holders)
 	addWarning(to, warning)
 	return tags, nil
 }

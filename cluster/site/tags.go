@@ -33,7 +33,7 @@ func (k *vmBuilder) withCurrentTags(ctx context.Context, point protection.Point,
 	} else if local, changed := k.changedWhileStandby(ctx); changed {
 		holders = append(holders, member.Holder{Tags: local.Tags})
 	}
-	tags, warning := k.m.CodedConfirmedTags(filepath.Base(folder), tags, holders)
+	tags, warning := k.m.ConfirmedTags(filepath.Base(folder), tags, holders)
 	if !warning.IsZero() {
 		k.reportStep(catalog.StepWarning.With(warning))
 	}
