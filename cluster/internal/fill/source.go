@@ -12,6 +12,7 @@ import (
 	"quorate/internal/catalog"
 	"quorate/protection"
 	"quorate/protection/store"
+	"quorate/resources/vm/hostfile"
 )
 
 const (
@@ -104,28 +105,10 @@ type openImages struct {
 }
 
 // within runs do, and waits for it until ctx is done or the limit has passed. A result that arrives later is passed to late.
-func within[T any](ctx context.Context, limit time.Duration, do func(context.Context) (T, error), late func(T)) (zero T, _ error) {
+func within[T any](ctx context.Context, limit time.Duration, do func(context.Context) (T, error), late func(T)) (T, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, catalog.CauseForTime.Err(errStalled, limit))
 	defer cancel()
-	var value T
-	done := make(chan error)
-	go func() {
-		var err error
-		value, err = do(ctx)
-		select {
-		case done <- err:
-		case <-ctx.Done():
-			if err == nil && late != nil {
-				late(value)
-			}
-		}
-	}()
-	select {
-	case err := <-done:
-		return value, err
-	case <-ctx.Done():
-		return zero, context.Cause(ctx)
-	}
+	return hostfile.Await(ctx, func() (T, error) { return do(ctx) }, late)
 }
 
 // acquire returns the open images, and adds the caller to their users.

@@ -27,6 +27,7 @@ import (
 	"quorate/internal/smbshare"
 	"quorate/internal/sshdir"
 	"quorate/protection/share"
+	"quorate/resources/vm/hostfile"
 )
 
 const (
@@ -84,25 +85,7 @@ func hashOf(a *pb.EstateAccess) [sha256.Size]byte {
 func (n Node) Try(ctx context.Context, access *pb.EstateAccess) (Mount, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, mountTimeout, catalog.SourceHasNotResponded.Err())
 	defer cancel()
-	var mounted Mount
-	done := make(chan error)
-	go func() {
-		var err error
-		mounted, err = n.mount(ctx, access)
-		select {
-		case done <- err:
-		case <-ctx.Done():
-			if err == nil {
-				mounted.Release()
-			}
-		}
-	}()
-	var cause error
-	select {
-	case cause = <-done:
-	case <-ctx.Done():
-		cause = context.Cause(ctx)
-	}
+	mounted, cause := hostfile.Await(ctx, func() (Mount, error) { return n.mount(ctx, access) }, func(late Mount) { late.Release() })
 	hash := hashOf(access)
 	if cause == nil {
 		refusals.Delete(hash)

@@ -18,19 +18,14 @@ func Patiently[T any](ctx context.Context, do func() (T, error), late func(T)) (
 		what T
 		err  error
 	}
-	done := make(chan result, 1)
-	go func() {
+	r, err := Await(ctx, func() (result, error) {
 		what, err := do()
-		done <- result{what, err}
-	}()
-	select {
-	case r := <-done:
-		return r.what, r.err
-	case <-ctx.Done():
-		go func() { late((<-done).what) }()
-		var none T
-		return none, fmt.Errorf("vm: cannot open the VM's files: %w", context.Cause(ctx))
+		return result{what, err}, nil // late gets the result of a failure too
+	}, func(r result) { late(r.what) })
+	if err != nil {
+		return r.what, fmt.Errorf("vm: cannot open the VM's files: %w", err)
 	}
+	return r.what, r.err
 }
 
 // CloseAll closes files to which this process has not written.
