@@ -12,10 +12,15 @@ import (
 // ReplicasFolder is the directory on a volume that has a store of restore points for each peer.
 const ReplicasFolder = fill.ReplicasFolder
 
+// SourceMounts returns what mounts the sources of VMs on this node.
+func (a *Agent) SourceMounts() sourcemount.Node {
+	return sourcemount.Node{DB: a.DB, RunDir: a.Server.Opt.RunDir}
+}
+
 func (a *Agent) filler() fill.Worker {
 	return fill.Worker{
 		Node: a.ID.NodeID, DB: a.DB, Host: a.Host, Propose: a.Propose, HomeOf: a.HomeOf, Store: a.storeWith,
-		Mounts: sourcemount.Node{DB: a.DB, RunDir: a.Server.Opt.RunDir},
+		Mounts: a.SourceMounts(),
 		ReadFrom: func(node uint64) (fill.RemoteRead, func(), error) {
 			remote, done, err := a.RemoteTo(node)
 			if err != nil {

@@ -26,10 +26,6 @@ import (
 // reachTimeout is how long all nodes together may take to mount and list a source.
 const reachTimeout = time.Minute
 
-func mountsOf(m *member.Member) sourcemount.Node {
-	return sourcemount.Node{DB: m.DB, RunDir: m.Server.Opt.RunDir}
-}
-
 func accessOf(s *apipb.EstateSourceSettings) *pb.EstateAccess {
 	return &pb.EstateAccess{Address: s.Address, User: s.User, Password: s.Password, Key: s.Key, Fingerprint: s.Fingerprint}
 }
@@ -118,7 +114,7 @@ func (h Handlers) store(ctx context.Context, m *member.Member, set *pb.EstateSou
 }
 
 func reach(ctx context.Context, m *member.Member, access *pb.EstateAccess) (fingerprint string, err error) {
-	mounted, err := mountsOf(m).Try(ctx, access)
+	mounted, err := m.SourceMounts().Try(ctx, access)
 	if err != nil {
 		return "", rpcerr.Refused(err)
 	}

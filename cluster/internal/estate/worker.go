@@ -35,7 +35,7 @@ const (
 
 // Run takes each import that has no node, until the membership ends.
 func Run(m *member.Member) {
-	mountsOf(m).Sweep()
+	m.SourceMounts().Sweep()
 	for m.Ctx.Err() == nil {
 		next := m.DB.Next()
 		source, delay := "", time.Duration(0)
@@ -140,7 +140,7 @@ func (w *worker) awaitSource(ctx context.Context) error {
 }
 
 func (w *worker) checkSource(ctx context.Context) error {
-	mounted, err := mountsOf(w.m).Open(ctx, w.run.Source)
+	mounted, err := w.m.SourceMounts().Open(ctx, w.run.Source)
 	if err == nil {
 		mounted.Release()
 	}

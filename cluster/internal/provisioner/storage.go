@@ -12,7 +12,6 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/fill"
-	"quorate/cluster/internal/sourcemount"
 	"quorate/cluster/member"
 	"quorate/internal/catalog"
 	"quorate/internal/provision"
@@ -117,8 +116,7 @@ func (n *Node) checkImportedFiles(ctx context.Context, from *pb.ImportSource) er
 	if from.Remote != "" || from.Node != 0 && from.Node != n.ID.NodeID {
 		return nil
 	}
-	mounts := sourcemount.Node{DB: n.DB, RunDir: n.Server.Opt.RunDir}
-	if err := fill.CheckImport(ctx, mounts, from); err != nil && ctx.Err() == nil {
+	if err := fill.CheckImport(ctx, n.SourceMounts(), from); err != nil && ctx.Err() == nil {
 		return catalog.ImportedFilesGone.Err(err)
 	}
 	return nil

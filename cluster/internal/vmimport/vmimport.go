@@ -20,7 +20,6 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/fill"
 	"quorate/cluster/internal/provisioner"
-	"quorate/cluster/internal/sourcemount"
 	"quorate/cluster/member"
 	"quorate/internal/catalog"
 	"quorate/internal/message/messagepb"
@@ -76,15 +75,11 @@ func newImporter(ctx context.Context, m *member.Member, r *apipb.VmImportRequest
 	if r.Source == "" {
 		return &importer{agent: m.Agent, root: agent.ByRoot(ctx, false), acceptRunning: r.DiscardState}, nil
 	}
-	mounted, err := mountsOf(m).Open(ctx, r.Source)
+	mounted, err := m.SourceMounts().Open(ctx, r.Source)
 	if err != nil {
 		return nil, err
 	}
 	return &importer{agent: m.Agent, within: mounted.Dir, acceptRunning: r.DiscardState, close: []io.Closer{mounted}}, nil
-}
-
-func mountsOf(m *member.Member) sourcemount.Node {
-	return sourcemount.Node{DB: m.DB, RunDir: m.Server.Opt.RunDir}
 }
 
 // requestFor returns the wish for an imported VM. Only one that starts at once is made highly available.
