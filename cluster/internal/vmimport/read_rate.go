@@ -25,7 +25,7 @@ const (
 func ReadRate(root string, found Found) int64 {
 	files := importer{within: root, acceptRunning: true}
 	defer files.end()
-	if files.read([]string{found.Path}) != nil {
+	if files.read([]string{found.Path}) != nil || files.from == nil { // a file that was refused as a description may pass for a disk
 		return 0
 	}
 	m, err := files.choose(found.Member)

@@ -175,3 +175,12 @@ func sourceWith(t testing.TB, count int) (root string) {
 	}
 	return root
 }
+
+func TestReadRateOfAFileThatDescribesNoVM(t *testing.T) {
+	root := t.TempDir()
+	vhdtest.File("\x1f\x8b\x08 a compressed export").Save(t, root+"/web.xva")
+	found := scanned(t, root).VMs[0]
+	if rate := ReadRate(root, found); rate != 0 || found.Refusal.IsZero() {
+		t.Errorf("%v has the rate %d, want a refusal and no rate", found, rate)
+	}
+}
