@@ -69,7 +69,7 @@ func (i *importer) descriptionsIn(dir string) *descriptions {
 			if _, may := isSurelyDescription[filepath.Ext(e.key)]; !may || e.isDir || strings.HasPrefix(e.name, "._") {
 				continue
 			}
-			if _, upgraded := l.find(stemOf(e.name) + ".vmcx"); upgraded && filepath.Ext(e.key) == ".xml" {
+			if l.isSuperseded(e.name) {
 				continue
 			}
 			if d := i.peekDescription(dir, e.name); d.source != "" || isSurelyDescription[filepath.Ext(e.key)] {
@@ -79,6 +79,12 @@ func (i *importer) descriptionsIn(dir string) *descriptions {
 		}
 	})
 	return &l.described
+}
+
+// isSuperseded reports whether a file is the XML that Hyper-V has left when it upgraded a VM's settings.
+func (l *listing) isSuperseded(name string) bool {
+	_, upgraded := l.find(stemOf(name) + ".vmcx")
+	return upgraded && extensionOf(name) == ".xml"
 }
 
 func (all *descriptions) add(d *describedFile) {

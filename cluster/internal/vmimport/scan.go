@@ -266,6 +266,9 @@ func (s *scanner) describe(path string) (found []Found) {
 	stem := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
 	files := importer{within: s.root, listings: &s.listings}
 	defer files.end()
+	if files.list(filepath.Join(s.root, filepath.Dir(path))).isSuperseded(filepath.Base(path)) {
+		return nil
+	}
 	err := files.read([]string{path})
 	if err == nil && (files.from == nil || files.shown(files.from.path) != path) {
 		err = catalog.WithCause.Err(path, appliance.ErrUnknown)

@@ -184,3 +184,13 @@ func TestReadRateOfAFileThatDescribesNoVM(t *testing.T) {
 		t.Errorf("%v has the rate %d, want a refusal and no rate", found, rate)
 	}
 }
+
+func TestScanListsAnUpgradedVMOnce(t *testing.T) {
+	root := t.TempDir()
+	path := estatetest.Filled(0, 1).Write(t, root)
+	const stale = "<configuration><properties><name>vm0</name></properties><settings><memory/></settings></configuration>"
+	vhdtest.File(stale).Save(t, filepath.Join(root, stemOf(path)+".xml"))
+	if found := scanned(t, root).VMs; len(found) != 1 || found[0].Path != path {
+		t.Errorf("VMs = %v, want only %s", found, path)
+	}
+}
