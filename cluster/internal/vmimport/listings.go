@@ -2,7 +2,10 @@ package vmimport
 
 import (
 	"cmp"
+	"errors"
+	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +14,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"quorate/internal/beneath"
+	"quorate/internal/catalog"
 )
 
 // Limits of the names that are read of one directory, and of those that are kept of all directories.
@@ -31,6 +35,8 @@ type listings struct {
 type listing struct {
 	read    sync.Once
 	entries []listedName // sorted by key
+	// fault is why entries may be missing.
+	fault error
 	// children has the images that are based on another, by the folded name of that, or by its UUID in VirtualBox.
 	children     map[string][]string
 	findChildren sync.Once
@@ -55,7 +61,7 @@ func (i *importer) list(dir string) *listing {
 	}
 	l := i.listings.entry(dir)
 	l.read.Do(func() {
-		l.entries = i.readDir(dir)
+		l.entries, l.fault = i.readDir(dir)
 		i.listings.count(1 + len(l.entries))
 	})
 	return l
@@ -81,23 +87,37 @@ func (c *listings) count(names int) {
 }
 
 // readDir follows no link to a directory elsewhere.
-func (i *importer) readDir(path string) (entries []listedName) {
+func (i *importer) readDir(path string) (entries []listedName, _ error) {
 	pinned, err := i.pinDir(path)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	defer pinned.Close()
 	dir, err := beneath.Reopen(pinned, os.O_RDONLY|unix.O_DIRECTORY)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	defer dir.Close()
-	all, _ := dir.ReadDir(maxListedNames)
+	all, err := dir.ReadDir(maxListedNames)
 	for _, e := range all {
 		entries = append(entries, listedName{foldName(e.Name()), e.Name(), e.IsDir()})
 	}
 	slices.SortFunc(entries, func(a, b listedName) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.name, b.name)) })
-	return entries
+	if errors.Is(err, io.EOF) { // it is empty
+		return nil, nil
+	}
+	return entries, err
+}
+
+// checkListed refuses a file whose directory has failed to list, because that would hide its newer checkpoints and the signs of a
+// running VM. It accepts a directory that the caller may not list.
+func (i *importer) checkListed(g *inputFile) error {
+	dir := filepath.Dir(g.path)
+	errno, failed := errors.AsType[unix.Errno](i.list(dir).fault)
+	if !failed || slices.Contains([]unix.Errno{unix.EACCES, unix.EPERM, unix.ELOOP}, errno) {
+		return nil
+	}
+	return catalog.FileUnreadable.Err(i.shown(dir), errno)
 }
 
 // from returns the entries whose key is not less than key.

@@ -37,6 +37,11 @@ func (i *importer) checkOff(m *appliance.Machine, images []vm.Image) error {
 	if at := slices.IndexFunc(images, vm.Image.InUse); at >= 0 {
 		return lockHeld(images[at].Name)
 	}
+	for _, g := range i.topsAndDescription() {
+		if err := i.checkListed(g); err != nil {
+			return err
+		}
+	}
 	for _, path := range i.stateFiles(m) {
 		if err := i.readState(path, m); err != nil {
 			return err
@@ -53,6 +58,13 @@ func (i *importer) checkOff(m *appliance.Machine, images []vm.Image) error {
 	}
 	m.Left = append(m.Left, fmt.Sprintf("the memory of the VM, which was running (%s): the guest starts as after a power failure", sign))
 	return nil
+}
+
+func (i *importer) topsAndDescription() []*inputFile {
+	if i.from == nil {
+		return i.tops
+	}
+	return append(slices.Clone(i.tops), i.from)
 }
 
 // stateFiles returns the paths of the files in which Hyper-V may have the VM's state.
@@ -102,8 +114,8 @@ func (i *importer) readState(path string, m *appliance.Machine) error {
 
 // vmwareMarker returns the path of a file that VMware has only while the VM is on, or "".
 func (i *importer) vmwareMarker() string {
-	for _, g := range append(slices.Clone(i.tops), i.from) {
-		if g == nil || !slices.Contains([]string{".vmx", ".vmdk"}, extensionOf(g.path)) {
+	for _, g := range i.topsAndDescription() {
+		if !slices.Contains([]string{".vmx", ".vmdk"}, extensionOf(g.path)) {
 			continue
 		}
 		dir, name := filepath.Dir(g.path), flatExtent.ReplaceAllString(filepath.Base(g.path), ".vmdk")

@@ -194,3 +194,13 @@ func TestScanListsAnUpgradedVMOnce(t *testing.T) {
 		t.Errorf("VMs = %v, want only %s", found, path)
 	}
 }
+
+func TestVMIsRefusedIfItsDirectoryFailsToList(t *testing.T) {
+	s := &scanner{root: t.TempDir(), explained: map[string]bool{}}
+	path := estatetest.Filled(1, 1).Write(t, s.root)
+	l := s.listings.entry(filepath.Join(s.root, filepath.Dir(path)))
+	l.read.Do(func() { l.fault = unix.EIO })
+	if refusal := s.describe(path)[0].Refusal.String(); !strings.Contains(refusal, unix.EIO.Error()) {
+		t.Errorf("the refusal is %q, want the error of the directory", refusal)
+	}
+}

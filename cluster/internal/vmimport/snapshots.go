@@ -1,6 +1,7 @@
 package vmimport
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -123,7 +124,7 @@ func CheckImageIsLatest(a *agent.Agent, name string, root bool) error {
 	files := importer{agent: a, root: root}
 	defer files.end()
 	if g, err := files.open(name); err == nil && !g.isDir { // otherwise the creation says what is wrong with the file
-		return files.checkLatest(g, &appliance.Machine{})
+		return cmp.Or(files.checkListed(g), files.checkLatest(g, &appliance.Machine{}))
 	}
 	return nil
 }
