@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"unicode/utf16"
 
 	"github.com/google/uuid"
@@ -102,6 +103,15 @@ func Open(r io.ReaderAt, length int64) (*File, error) {
 
 // HasParent reports whether the file has only the changes to another.
 func (f *File) HasParent() bool { return len(f.ParentPaths) > 0 }
+
+// ParentName returns the name of the parent's file without its directory, or "".
+func (f *File) ParentName() string {
+	if !f.HasParent() {
+		return ""
+	}
+	path := f.ParentPaths[0]
+	return path[strings.LastIndexAny(path, `/\`)+1:]
+}
 
 // IsParentOf reports whether child is based on this file. A VHDX must also be unchanged since then ([MS-VHDX], 2.6.2.4 and 2.6.2.6.3).
 func (f *File) IsParentOf(child *File) bool {

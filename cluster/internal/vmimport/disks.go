@@ -71,7 +71,21 @@ func (i *importer) images(m *appliance.Machine) ([]vm.Image, error) {
 	for _, g := range i.sideFiles {
 		m.Left = append(m.Left, fmt.Sprintf("%s, which is not a disk: it has %s", g.name, g.sideFileKind()))
 	}
+	i.summaries = nil
+	for _, img := range images {
+		i.summaries = append(i.summaries, i.summarize(img))
+	}
 	return images, i.checkOff(m, images)
+}
+
+// summarize does not read the headers of a disk of Hyper-V again, since each read is a round trip to a file server.
+func (i *importer) summarize(img vm.Image) qemuimg.Summary {
+	for _, g := range i.tops {
+		if g.file == img.File && g.headers != nil && isHyperVDisk(g.name) {
+			return img.SummarizeChain(g.headers)
+		}
+	}
+	return img.Summarize()
 }
 
 func (i *importer) namedImages(m *appliance.Machine) ([]vm.Image, error) {

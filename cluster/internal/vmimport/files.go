@@ -21,6 +21,7 @@ import (
 	"quorate/internal/vhd"
 	"quorate/resources"
 	"quorate/resources/vm/appliance"
+	"quorate/resources/vm/qemuimg"
 )
 
 // maxImportFiles is the maximum number of files named for one VM.
@@ -51,6 +52,8 @@ type importer struct {
 	partlyUsed []*inputFile
 	// tops has the newest file of each disk, unless that is packed or in an archive.
 	tops []*inputFile
+	// summaries has one for each image that the last call of images has returned.
+	summaries []qemuimg.Summary
 	// used are the files of the appliance that the import reads, which its manifest may list.
 	used []usedFile
 	// opened has the files that were found next to others, by path.

@@ -34,7 +34,7 @@ var swapSuffix = regexp.MustCompile(`^-[0-9a-f]{8}\.vswp$`)
 
 // checkOff refuses a VM that still runs, as far as its files show that. It sets m.SavedState for one that Hyper-V has saved.
 func (i *importer) checkOff(m *appliance.Machine, images []vm.Image) error {
-	if at := slices.IndexFunc(images, vm.Image.InUse); at >= 0 {
+	if at := slices.IndexFunc(i.summaries, func(s qemuimg.Summary) bool { return s.InUse }); at >= 0 {
 		return lockHeld(images[at].Name)
 	}
 	for _, g := range i.topsAndDescription() {

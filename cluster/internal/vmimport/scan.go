@@ -320,7 +320,6 @@ func summaryOf(m appliance.Machine, defaultName string) appliance.Machine {
 
 // examine finds the disks of a VM, as its import would.
 func (s *scanner) examine(files *importer, one *Found, acceptRunning bool) error {
-	files.used = nil
 	files.acceptRunning = acceptRunning
 	m, err := files.choose(one.Member)
 	if err != nil {
@@ -339,11 +338,11 @@ func (s *scanner) examine(files *importer, one *Found, acceptRunning bool) error
 		one.Packed = one.Packed || img.Packed != nil
 	}
 	settings, left := vm.Adopt(m)
-	for at, img := range images {
-		left = append(setSectors(&settings, at, img.Sectors()), left...)
+	for at, summary := range files.summaries {
+		one.Bytes += summary.Bytes
+		left = append(setSectors(&settings, at, summary.Sectors), left...)
 	}
 	m.Left = left
 	one.Machine = m
-	one.Bytes = files.storedBytes(images)
 	return nil
 }

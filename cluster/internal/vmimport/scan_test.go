@@ -2,6 +2,7 @@ package vmimport
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"os"
 	"os/exec"
@@ -202,5 +203,31 @@ func TestVMIsRefusedIfItsDirectoryFailsToList(t *testing.T) {
 	l.read.Do(func() { l.fault = unix.EIO })
 	if refusal := s.describe(path)[0].Refusal.String(); !strings.Contains(refusal, unix.EIO.Error()) {
 		t.Errorf("the refusal is %q, want the error of the directory", refusal)
+	}
+}
+
+func TestScanReadsABaseDiskOnce(t *testing.T) {
+	root := t.TempDir()
+	estatetest.Filled(0, 1).Write(t, root)
+	watch, err := unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(watch)
+	// The kernel merges equal events that follow each other, so the reads after each opening are one event (inotify(7)).
+	if _, err := unix.InotifyAddWatch(watch, root+"/vm0/Virtual Hard Disks/system.vhdx", unix.IN_OPEN|unix.IN_ACCESS); err != nil {
+		t.Fatal(err)
+	}
+	scanned(t, root)
+	events := make([]byte, 4096)
+	size, err := unix.Read(watch, events)
+	readings := 0
+	for event := range slices.Chunk(events[:max(size, 0)], unix.SizeofInotifyEvent) {
+		if binary.NativeEndian.Uint32(event[4:]) == unix.IN_ACCESS {
+			readings++
+		}
+	}
+	if readings != 1 {
+		t.Errorf("the disk was opened and read %d times (%v), want once", readings, err)
 	}
 }

@@ -16,7 +16,7 @@ func keepSectors(view func(func(*pb.State)), s *vm.Settings, images []vm.Image) 
 	var tooEarly error
 	view(func(st *pb.State) { tooEarly = cluster.Has(st, cluster.VHDXFormat) })
 	for at, img := range images {
-		switch sectors := img.Sectors(); {
+		switch sectors := img.Summarize().Sectors; {
 		case sectors.Physical == vm.SmallSector:
 		case tooEarly == nil:
 			left = append(left, setSectors(s, at, sectors)...)

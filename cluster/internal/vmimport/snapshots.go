@@ -168,10 +168,14 @@ func (i *importer) parentKeys(dir, name string) (keys []string) {
 	if checkpointSuffix.MatchString(name) {
 		keys = append(keys, diskFamily(name))
 	}
-	i.peek(dir, name, func(g *inputFile) {
-		_, id := image.VirtualBoxIDs(g.file, g.size)
-		keys = append(keys, foldName(image.ParentName(g.file, g.size)), id)
-	})
+	if known := i.opened[filepath.Join(dir, name)]; known != nil && known.headers != nil {
+		keys = append(keys, foldName(known.headers.ParentName()))
+	} else {
+		i.peek(dir, name, func(g *inputFile) {
+			_, id := image.VirtualBoxIDs(g.file, g.size)
+			keys = append(keys, foldName(image.ParentName(g.file, g.size)), id)
+		})
+	}
 	return slices.DeleteFunc(slices.Compact(keys), func(key string) bool { return key == "" })
 }
 

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"quorate/internal/beneath"
 	"quorate/internal/image"
@@ -19,16 +18,6 @@ type Sectors struct{ Logical, Physical int }
 
 // defaultSectors are those of the formats that do not state any.
 var defaultSectors = Sectors{512, 512}
-
-// Sectors returns the sector sizes of the image's disk. It runs no program, and leaves it to Open to report a damaged image.
-func (i Image) Sectors() Sectors {
-	if i.File == nil || i.Packed != nil {
-		return defaultSectors
-	}
-	s, _ := i.openFiles()
-	defer s.Close()
-	return s.Sectors()
-}
 
 // Sectors returns the sector sizes of the disk.
 func (s *Source) Sectors() Sectors {
@@ -69,8 +58,7 @@ func (s *Source) openChain(i Image) error {
 
 // openParentOf opens the next file of the chain.
 func (s *Source) openParentOf(child *vhd.File, i Image) (_ *vhd.File, err error) {
-	path := child.ParentPaths[0]
-	name := path[strings.LastIndexAny(path, `/\`)+1:]
+	name := child.ParentName()
 	var file *os.File
 	switch {
 	case len(s.parts) < len(i.Parents):

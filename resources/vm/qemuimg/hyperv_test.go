@@ -64,8 +64,8 @@ func TestChainIsCopiedAndServed(t *testing.T) {
 	base.VHDX().Save(t, filepath.Join(dir, "base"))
 	top.LoggedVHDX().Save(t, filepath.Join(dir, "top"))
 	img := imageIn(t, dir, "top")
-	if img.Sectors() != (Sectors{512, 4096}) || img.FileBytes() < int64(len(want)) {
-		t.Errorf("Sectors = %v and FileBytes = %d, want 512, 4096 and the parent's data", img.Sectors(), img.FileBytes())
+	if got := img.Summarize(); got.Sectors != (Sectors{512, 4096}) || got.Bytes < int64(len(want)) {
+		t.Errorf("Summarize = %+v, want 512, 4096 and the parent's data", got)
 	}
 	img.Bandwidth = 40 << 20
 	src, to, began := sourceOf(t, img), fileIn(t, dir, "raw"), time.Now()

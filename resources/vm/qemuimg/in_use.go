@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -12,17 +11,6 @@ import (
 )
 
 var errBeingWritten = fmt.Errorf("%w: another program is writing to it: shut its VM down first", image.ErrUnfit)
-
-// InUse reports whether a program holds a lock on one of the image's files that it needs for writing. It runs no program.
-func (i Image) InUse() bool {
-	if i.File == nil || i.Packed != nil {
-		return false
-	}
-	s, err := i.openFiles()
-	inUse := IsSharingViolation(err) || slices.ContainsFunc(s.read(), hasWriteLock)
-	s.Close()
-	return inUse
-}
 
 // IsSharingViolation reports whether a file server has refused to open a file that is in use (STATUS_SHARING_VIOLATION in
 // fs/smb/client/smb2maperror.c of Linux).

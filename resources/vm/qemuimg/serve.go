@@ -7,8 +7,6 @@ import (
 	"io"
 	"os"
 	"syscall"
-
-	"quorate/internal/beneath"
 )
 
 // Serve serves the image's disk by NBD, read-only, as the export with the empty name. listener is a listening socket. qemu-nbd is
@@ -53,31 +51,4 @@ func (s *Source) Stored() (bytes int64) {
 		bytes += info.Sys().(*syscall.Stat_t).Blocks * 512 // stat(2)
 	}
 	return min(bytes, s.size)
-}
-
-// FileBytes returns how much space the image's files take, as far as they are found. It runs no program.
-func (i Image) FileBytes() (bytes int64) {
-	if i.Packed != nil {
-		for _, chunk := range i.Packed.Chunks {
-			bytes += chunk.Size()
-		}
-		return bytes
-	}
-	if i.File == nil || i.Size != 0 {
-		return i.Size
-	}
-	s, _ := i.openFiles() // Open reports what is missing
-	defer s.Close()
-	if IsDevice(i.File) {
-		return s.imageSize
-	}
-	seen := map[string]bool{}
-	for _, f := range s.read() {
-		path, _ := beneath.RealPath(f)
-		if info, err := f.Stat(); err == nil && !seen[path] {
-			bytes += info.Sys().(*syscall.Stat_t).Blocks * 512 // stat(2)
-		}
-		seen[path] = true
-	}
-	return bytes
 }
