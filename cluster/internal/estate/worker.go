@@ -29,6 +29,8 @@ const (
 	retryPause = 2 * time.Second
 	// outageLimit is how long the import waits for its source or for a volume. A NAS restarts within that time.
 	outageLimit = 5 * time.Minute
+	// orderLimit is how long later VMs wait for the volume of one that should start before them. A coordinator changes within that time.
+	orderLimit = 30 * time.Second
 	// minShare is the least bandwidth of one copy, in bytes per second. A limit of 0 would mean none.
 	minShare = 16 << 10
 )
@@ -88,19 +90,19 @@ type worker struct {
 	run  *pb.EstateImport
 	// lostVolumes has those for which the worker has waited in vain.
 	lostVolumes []string
+	// overtaken has the volumes for which later VMs have waited in vain.
+	overtaken []string
 }
 
 func (w *worker) work(ctx context.Context) error {
 	w.task = claim.ID(ctx)
 	w.m.DB.View(func(s *pb.State) { w.run = proto.CloneOf(s.EstateImport) })
-	for at, item := range w.run.GetItems() {
-		for !estatestate.IsFinished(item) {
-			if err := w.awaitSource(ctx); err != nil {
-				return w.end(ctx, provision.Message(err))
-			}
-			if err := w.attempt(ctx, uint32(at), item); err != nil {
-				return err
-			}
+	for at := w.nextItem(ctx); at >= 0; at = w.nextItem(ctx) {
+		if err := w.awaitSource(ctx); err != nil {
+			return w.end(ctx, provision.Message(err))
+		}
+		if err := w.attempt(ctx, uint32(at), w.run.Items[at]); err != nil {
+			return err
 		}
 	}
 	if damage := w.awaitCopies(ctx); !damage.IsZero() {
@@ -166,7 +168,6 @@ func (w *worker) attempt(ctx context.Context, at uint32, item *pb.EstateItem) er
 	if item.Attempts >= maxAttempts {
 		return w.finish(ctx, at, false, catalog.ImportInterruptedOften.With(maxAttempts))
 	}
-	w.awaitVolume(ctx, item.Choice.Volume)
 	w.awaitEarlierAttempt(ctx, item.Choice.Name)
 	item.Attempts++
 	if err := w.record(ctx, &pb.EstateStep{Item: at, Attempts: item.Attempts}); err != nil {
@@ -203,17 +204,47 @@ func (w *worker) isFinal(ctx context.Context, err error, volume string) (final b
 	return final && slices.Contains(refusals, connect.CodeOf(err)) && w.checkSource(ctx) == nil
 }
 
-// awaitVolume bridges the change of a coordinator, which often comes with the loss of the import's node. After a timeout the import of
-// the VM says what is wrong.
-func (w *worker) awaitVolume(ctx context.Context, volume string) {
-	if slices.Contains(w.lostVolumes, volume) {
+// nextItem returns the index of the first unfinished VM whose volume is usable, or -1 if all are finished. It waits if there is none,
+// as for the change of a coordinator, which often comes with the loss of the import's node. After a timeout the import of each VM says
+// what is wrong.
+func (w *worker) nextItem(ctx context.Context) int {
+	items := w.run.GetItems()
+	first := slices.IndexFunc(items, func(item *pb.EstateItem) bool { return !estatestate.IsFinished(item) })
+	if first < 0 {
+		return first
+	}
+	w.keepOrder(ctx, items[first])
+	var at int
+	hasNext := func(s *pb.State) (bool, error) {
+		at = slices.IndexFunc(items, func(item *pb.EstateItem) bool { return w.isDue(s, item) })
+		return at >= 0, nil
+	}
+	if w.m.Until(ctx, outageLimit, items[first].Choice.Volume, hasNext) == nil {
+		return at
+	}
+	for _, item := range items {
+		if !estatestate.IsFinished(item) {
+			w.lostVolumes = append(w.lostVolumes, item.Choice.Volume)
+		}
+	}
+	return first
+}
+
+// isDue reports whether a VM needs an attempt, and has no volume to wait for.
+func (w *worker) isDue(s *pb.State, item *pb.EstateItem) bool {
+	volume := item.Choice.Volume
+	waits := s.Volumes[volume] != nil && !isDirect(s, volume, w.m.ID.NodeID) && !slices.Contains(w.lostVolumes, volume)
+	return !estatestate.IsFinished(item) && (!waits || item.Attempts >= maxAttempts)
+}
+
+// keepOrder waits briefly for the volume of the VM whose turn it is, so that a pause of the volume does not change the order of starts.
+func (w *worker) keepOrder(ctx context.Context, item *pb.EstateItem) {
+	volume := item.Choice.Volume
+	if w.run.Start == startNever || slices.Contains(w.overtaken, volume) {
 		return
 	}
-	isUsable := func(s *pb.State) (bool, error) {
-		return s.Volumes[volume] == nil || isDirect(s, volume, w.m.ID.NodeID), nil
-	}
-	if w.m.Until(ctx, outageLimit, volume, isUsable) != nil {
-		w.lostVolumes = append(w.lostVolumes, volume)
+	if w.m.Until(ctx, orderLimit, volume, func(s *pb.State) (bool, error) { return w.isDue(s, item), nil }) != nil {
+		w.overtaken = append(w.overtaken, volume)
 	}
 }
 
