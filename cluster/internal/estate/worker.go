@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/claim"
@@ -17,6 +18,7 @@ import (
 	"quorate/cluster/internal/vmimport"
 	"quorate/cluster/member"
 	"quorate/internal/catalog"
+	"quorate/internal/durable"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
 	"quorate/internal/provision"
@@ -184,7 +186,7 @@ func (w *worker) attempt(ctx context.Context, at uint32, item *pb.EstateItem) er
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if w.m.Ctx.Err() == nil && (item.Attempts >= maxAttempts || w.isFinal(ctx, err, item.Choice.Volume)) {
+	if w.m.Ctx.Err() == nil && (item.Attempts >= maxAttempts || w.isFinal(ctx, err, item.Choice.Volume) || w.staysFull(ctx, err, item)) {
 		return w.finish(ctx, at, false, provision.Message(err))
 	}
 	pause(ctx, retryPause)
@@ -202,6 +204,18 @@ func (w *worker) isFinal(ctx context.Context, err error, volume string) (final b
 		final = isDirect(s, volume, w.m.ID.NodeID) || slices.Contains(w.lostVolumes, volume)
 	})
 	return final && slices.Contains(refusals, connect.CodeOf(err)) && w.checkSource(ctx) == nil
+}
+
+// staysFull reports whether a copy has filled its volume, and would not fit even without the trash. Each further attempt would pause the
+// VMs that run there again.
+func (w *worker) staysFull(ctx context.Context, failure error, item *pb.EstateItem) bool {
+	if !durable.IsFull(failure) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, volumeTimeout)
+	defer cancel()
+	available, err := agent.Awaited(ctx, w.m.Bin(item.Choice.Volume).Available)
+	return err == nil && available < item.Bytes
 }
 
 // nextItem returns the index of the first unfinished VM whose volume is usable, or -1 if all are finished. It waits if there is none,

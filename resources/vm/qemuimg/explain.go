@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"quorate/internal/beneath"
 	"quorate/internal/image"
@@ -27,6 +28,8 @@ func (s *Source) explain(err error) error {
 			"shut the VM down and copy its files again", image.ErrUnfit)
 	case strings.Contains(said.Text, "Failed to get shared"): // raw_check_lock_bytes in block/file-posix.c
 		return errBeingWritten
+	case strings.Contains(said.Text, "No space left on device"): // strerror(3)
+		said.err = errors.Join(said.err, syscall.ENOSPC)
 	}
 	said.Text = innerName.ReplaceAllStringFunc(said.Text, func(inner string) string {
 		if i, err := strconv.Atoi(innerName.FindStringSubmatch(inner)[1]); err == nil && i < len(s.parts) {
