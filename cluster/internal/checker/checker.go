@@ -21,6 +21,7 @@ import (
 	"quorate/cluster/internal/record"
 	"quorate/cluster/member"
 	"quorate/internal/hardware"
+	"quorate/internal/netplan"
 )
 
 const (
@@ -41,7 +42,7 @@ type Options struct {
 	// Leads reports whether this node is the leader.
 	Leads func() bool
 	// NetworkFault says how this node's networks differ from the plan.
-	NetworkFault func(*pb.State) string
+	NetworkFault func(*netplan.Plan) string
 	// RecordHealth says whether this node's record of changes works.
 	RecordHealth func() record.Health
 	// HistoryFault returns why this node cannot write its history of load, or nil.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
@@ -47,7 +48,8 @@ func (c *checker) nodeFindings(s *pb.State) *pb.NodeFindings {
 	found.SystemDiskPercent = disk.value
 	complete = complete && known
 	if s.NetworkPlan != nil && !netproof.IsChanging(s) {
-		run := func(context.Context) (string, message.Text) { return c.NetworkFault(s), message.Text{} }
+		plan := proto.CloneOf(s.NetworkPlan) // the check outlasts the view of the state
+		run := func(context.Context) (string, message.Text) { return c.NetworkFault(plan), message.Text{} }
 		got, known := latest(c.probes, check[string]{key: fmt.Sprint("networks ", s.Cluster.Update.GetId()), every: localEvery, run: run})
 		found.NetworkFault = got.value + got.fault.String()
 		complete = complete && known

@@ -12,7 +12,6 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/reach"
 	"quorate/internal/catalog"
@@ -94,12 +93,12 @@ func (l *Local) Probe(ctx context.Context, p *netplan.Proof) []*netplan.Report {
 }
 
 // Fault says how this node's networks differ from the cluster's plan, or is empty.
-func (l *Local) Fault(s *pb.State) string {
-	if netplan.Named(s.NetworkPlan.GetServers(), l.Name) == nil {
+func (l *Local) Fault(plan *netplan.Plan) string {
+	if netplan.Named(plan.GetServers(), l.Name) == nil {
 		return ""
 	}
 	survey := l.Survey()
-	if survey.Fault == "" && !netplan.SameOn(l.Name, survey.Kept, s.NetworkPlan) {
+	if survey.Fault == "" && !netplan.SameOn(l.Name, survey.Kept, plan) {
 		return "it boots with other networks"
 	}
 	return survey.Fault + strings.Join(survey.Differences, ", ")
