@@ -74,7 +74,7 @@ func (d DiskMove) Check() error {
 // Make creates the hidden copy. With blank it is empty, for a mirror to fill later.
 func (d DiskMove) Make(ctx context.Context, blank bool) error {
 	to := resolve(d.Folder, d.To)
-	if err := errors.Join(checkUnused(to), d.checkFreeSpace()); err != nil {
+	if err := errors.Join(checkUnused(to), d.checkFreeSpace(), d.checkSettings()); err != nil {
 		return err
 	}
 	if filepath.IsAbs(d.To) {
@@ -87,6 +87,12 @@ func (d DiskMove) Make(ctx context.Context, blank bool) error {
 		return err
 	}
 	return errors.Join(d.write(ctx, dst, blank), dst.Close())
+}
+
+// checkSettings returns an error if the settings cannot get the new path.
+func (d DiskMove) checkSettings() error {
+	_, _, err := withPathReplaced(SettingsPath(d.Folder), d.From, d.To)
+	return err
 }
 
 func checkUnused(path string) error {
@@ -148,6 +154,9 @@ func (d DiskMove) index(s Settings) (int, error) {
 func (d DiskMove) Settle() error {
 	hidden := resolve(d.Folder, d.Copy)
 	if err := errors.Join(syncPath(hidden), syncPath(filepath.Dir(hidden)), checkUnused(resolve(d.Folder, d.To))); err != nil {
+		return err
+	}
+	if err := d.checkSettings(); err != nil {
 		return err
 	}
 	return edit(d.Folder, func(*yaml.Node) {}) // it fails on a full volume

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"quorate/internal/testkit/wait"
@@ -101,5 +102,37 @@ func TestRunningVMMovesWithAnImageInItsDirectory(t *testing.T) {
 	wantNoErrors(t, err)
 	if now.ISO != "seed.iso" || !opened(t, m, filepath.Join(to, "seed.iso")) || opened(t, m, old+" (deleted)") {
 		t.Errorf("the drive has %q after the move, want only the copy of seed.iso open", now.ISO)
+	}
+}
+
+// withMergeKey creates a VM whose settings get a key from a YAML merge key, and returns its directory.
+func withMergeKey(t *testing.T, key string) string {
+	t.Helper()
+	folder := filepath.Join(t.TempDir(), "web")
+	_, err := vm.Create(t.Context(), filepath.Dir(folder), vm.Spec{Name: "web", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20})
+	wantNoErrors(t, err)
+	text, err := vm.ReadSettings(folder)
+	text = regexp.MustCompile(key+": .*").ReplaceAll(text, []byte("<<: {$0}"))
+	wantNoErrors(t, err, os.WriteFile(vm.SettingsPath(folder), text, 0o600))
+	return folder
+}
+
+func TestDiskStaysIfItsPathCannotBeRewritten(t *testing.T) {
+	folder := withMergeKey(t, "path")
+	s, err := vm.Load(folder)
+	wantNoErrors(t, err)
+	to, err := vm.Place{Settings: s, Folder: folder}.PathOn(filepath.Base(t.TempDir()), s.Disks[0])
+	wantNoErrors(t, err)
+	move := vm.DiskMove{Folder: folder, From: s.Disks[0].Path, To: to}
+	refusal := move.MoveOffline(t.Context(), func() error { return nil })
+	if _, err := os.Stat(filepath.Join(folder, move.From)); refusal == nil || err != nil {
+		t.Errorf("MoveOffline = %v, and Stat of the disk = %v; want a refusal that leaves the disk", refusal, err)
+	}
+}
+
+func TestCloneIsRefusedIfItsUUIDCannotBeRewritten(t *testing.T) {
+	folder := withMergeKey(t, "uuid")
+	if _, err := (vm.Clone{From: folder, To: folder + "2"}).Make(t.Context()); !errors.Is(err, vm.ErrSpec) {
+		t.Errorf("Make = %v, want ErrSpec", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,12 +27,21 @@ import (
 // ReplacePath durably replaces the path of a disk, an ISO image or a boot file in a settings file, and in the index of checkpoints
 // beside it. The VM may be in the trash. It can be repeated.
 func ReplacePath(settingsFile, from, to string) error {
-	if err := replaceInIndex(filepath.Dir(settingsFile), from, to); err != nil {
-		return err
-	}
-	text, info, err := readWithInfo(settingsFile)
+	text, info, err := withPathReplaced(settingsFile, from, to)
 	if err != nil {
 		return err
+	}
+	if err := replaceInIndex(filepath.Dir(settingsFile), from, to); err != nil || text == nil {
+		return err
+	}
+	return durable.WriteLike(settingsFile, text, info)
+}
+
+// withPathReplaced returns the text that ReplacePath writes, or nil if the settings do not have the path.
+func withPathReplaced(settingsFile, from, to string) ([]byte, fs.FileInfo, error) {
+	text, info, err := readWithInfo(settingsFile)
+	if err != nil {
+		return nil, nil, err
 	}
 	found := false
 	replace := func(fields *yaml.Node, keys ...string) {
@@ -43,7 +53,7 @@ func ReplacePath(settingsFile, from, to string) error {
 		}
 	}
 	name := filepath.Base(settingsFile)
-	text, _, err = Amend(name[:len(name)-len(filepath.Ext(name))], text, func(fields *yaml.Node) {
+	text, s, err := Amend(name[:len(name)-len(filepath.Ext(name))], text, func(fields *yaml.Node) {
 		replace(fields, "iso", "drivers", "kernel", "initrd")
 		for i := 0; i+1 < len(fields.Content); i += 2 {
 			if fields.Content[i].Value == "disks" {
@@ -53,12 +63,16 @@ func ReplacePath(settingsFile, from, to string) error {
 			}
 		}
 	})
-	if err != nil {
-		return catalog.FileUnchanged.Err(settingsFile, err)
-	} else if !found {
-		return nil
+	isOld := func(path string) bool { return filepath.Clean(path) == filepath.Clean(from) }
+	if err == nil && slices.ContainsFunc(slices.Collect(maps.Values(s.files())), isOld) {
+		err = catalog.SettingsWithAnchors.Err()
 	}
-	return durable.WriteLike(settingsFile, text, info)
+	if err != nil {
+		return nil, nil, catalog.FileUnchanged.Err(settingsFile, err)
+	} else if !found {
+		return nil, nil, nil
+	}
+	return text, info, nil
 }
 
 func readWithInfo(path string) ([]byte, fs.FileInfo, error) {

@@ -110,7 +110,7 @@ func (d DiskMove) MoveOffline(ctx context.Context, commit func() error) error {
 }
 
 func (d DiskMove) copyAndPublish(ctx context.Context, staged string, commit func() error) error {
-	if err := d.checkFreeSpace(); err != nil {
+	if err := errors.Join(d.checkFreeSpace(), d.checkSettings()); err != nil {
 		return err
 	}
 	dst, err := beneath.File(staged, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)

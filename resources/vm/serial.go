@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"go.yaml.in/yaml/v4"
+
+	"quorate/internal/catalog"
 )
 
 // serialShape has the 20 characters that SATA and virtio allow (ide_identify in hw/ide/core.c of QEMU, and VIRTIO_BLK_ID_BYTES), of
@@ -60,7 +62,11 @@ func renewSerials(fields *yaml.Node) error {
 		return nil
 	}
 	var clone Settings
-	if err := valueOf(fields, "uuid").Decode(&clone.UUID); err != nil {
+	id := valueOf(fields, "uuid")
+	if id == nil { // a merge key supplies that of the source
+		return catalog.SettingsWithAnchors.Err()
+	}
+	if err := id.Decode(&clone.UUID); err != nil {
 		return err
 	}
 	for _, disk := range disks.Content {
