@@ -80,6 +80,9 @@ func commitIfEqual(path string, commit func() error, isEqual func() (bool, error
 	} else if !equal {
 		return catalog.NameTakenOnTarget.Err(path)
 	}
+	if err := errors.Join(treecopy.Sync(path), syncPath(filepath.Dir(path))); err != nil { // the comparison may have read only a cache
+		return err
+	}
 	return commit()
 }
 
