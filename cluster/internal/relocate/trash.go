@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"quorate/internal/beneath"
 	"quorate/internal/catalog"
@@ -104,7 +105,10 @@ func (d *Drain) replaceInTrash(ctx context.Context, path, moved string) error {
 			continue
 		}
 		folder, name := d.m.Bin(e.Volume).Content(e.ID), filepath.Base(vm.SettingsPath(e.Machine))
-		text, _ := beneath.ReadFile(folder, name) // a VM without settings names no file
+		text, err := beneath.ReadFile(folder, name)
+		if errno, failed := errors.AsType[syscall.Errno](err); failed && errno != syscall.ENOENT { // a VM without settings names no file
+			return err
+		}
 		if !bytes.Contains(text, []byte(filepath.Base(path))) {
 			continue
 		}
