@@ -50,7 +50,7 @@ func (m *mount) trimWhenDue(now time.Time) {
 		return // the file system does not support extended attributes
 	}
 	last, _ := strconv.ParseInt(string(b[:max(n, 0)]), 10, 64)
-	if now.Sub(time.Unix(last, 0)) < trimEvery || !trimming.CompareAndSwap(false, true) {
+	if now.Sub(time.Unix(last, 0)).Abs() < trimEvery || !trimming.CompareAndSwap(false, true) {
 		return
 	}
 	// Recorded first, so that an interrupted trim is not repeated immediately.
