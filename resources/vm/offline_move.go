@@ -80,6 +80,9 @@ func commitIfEqual(path string, commit func() error, isEqual func() (bool, error
 	} else if !equal {
 		return catalog.NameTakenOnTarget.Err(path)
 	}
+	if err := errors.Join(treecopy.Sync(path), syncPath(filepath.Dir(path))); err != nil { // the comparison may have read only a cache
+		return err
+	}
 	return commit()
 }
 
@@ -110,7 +113,7 @@ func (d DiskMove) MoveOffline(ctx context.Context, commit func() error) error {
 }
 
 func (d DiskMove) copyAndPublish(ctx context.Context, staged string, commit func() error) error {
-	if err := d.checkFreeSpace(); err != nil {
+	if err := errors.Join(d.checkFreeSpace(), d.checkSettings()); err != nil {
 		return err
 	}
 	dst, err := beneath.File(staged, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)

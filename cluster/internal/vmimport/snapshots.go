@@ -1,6 +1,7 @@
 package vmimport
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -123,7 +124,7 @@ func CheckImageIsLatest(a *agent.Agent, name string, root bool) error {
 	files := importer{agent: a, root: root}
 	defer files.end()
 	if g, err := files.open(name); err == nil && !g.isDir { // otherwise the creation says what is wrong with the file
-		return files.checkLatest(g, &appliance.Machine{})
+		return cmp.Or(files.checkListed(g), files.checkLatest(g, &appliance.Machine{}))
 	}
 	return nil
 }
@@ -167,10 +168,14 @@ func (i *importer) parentKeys(dir, name string) (keys []string) {
 	if checkpointSuffix.MatchString(name) {
 		keys = append(keys, diskFamily(name))
 	}
-	i.peek(dir, name, func(g *inputFile) {
-		_, id := image.VirtualBoxIDs(g.file, g.size)
-		keys = append(keys, foldName(image.ParentName(g.file, g.size)), id)
-	})
+	if known := i.opened[filepath.Join(dir, name)]; known != nil && known.headers != nil {
+		keys = append(keys, foldName(known.headers.ParentName()))
+	} else {
+		i.peek(dir, name, func(g *inputFile) {
+			_, id := image.VirtualBoxIDs(g.file, g.size)
+			keys = append(keys, foldName(image.ParentName(g.file, g.size)), id)
+		})
+	}
 	return slices.DeleteFunc(slices.Compact(keys), func(key string) bool { return key == "" })
 }
 
