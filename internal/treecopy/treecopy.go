@@ -72,6 +72,9 @@ type listing map[string]fs.FileInfo
 func (t *Tree) list(root string) (listing, error) {
 	all := listing{}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && path == root && d.Type() == fs.ModeSymlink { // it would look like an empty directory
+			return fmt.Errorf("%s is a link: put the directory itself in its place", root)
+		}
 		if err != nil || path == root {
 			return err
 		}
@@ -111,6 +114,14 @@ func (t *Tree) Update(ctx context.Context) (changed bool, err error) {
 			continue
 		}
 		changed = true
+		// A directory with a new mode stays, because its unchanged entries are not copied again.
+		if t.copied[rel].IsDir() && now[rel] != nil && now[rel].IsDir() {
+			if err := t.copyEntry(ctx, rel, now[rel]); err != nil {
+				return true, err
+			}
+			t.copied[rel] = now[rel]
+			continue
+		}
 		if err := t.removeCopy(rel); err != nil {
 			return true, err
 		}

@@ -78,3 +78,22 @@ func TestCopyIsNotCompleteWhileItsOriginalChanges(t *testing.T) {
 		t.Error("a cancelled copy is complete")
 	}
 }
+
+func TestDirectoryWithANewModeKeepsItsFiles(t *testing.T) {
+	tree := &Tree{From: t.TempDir(), To: t.TempDir()}
+	must(t, os.Mkdir(tree.From+"/dir", 0o700), os.WriteFile(tree.From+"/dir/file", []byte("data"), 0o600))
+	must(t, tree.Complete(t.Context()), os.Chmod(tree.From+"/dir", 0o750), tree.Complete(t.Context()))
+	wantEqual(t, tree, true)
+	if info, err := os.Stat(tree.To + "/dir"); err != nil || info.Mode().Perm() != 0o750 {
+		t.Errorf("the copy of the directory is %v (%v), want the mode 750", info, err)
+	}
+}
+
+func TestLinkIsNotTakenForAnEmptyDirectory(t *testing.T) {
+	dir := t.TempDir()
+	tree := &Tree{From: t.TempDir() + "/link", To: t.TempDir()}
+	must(t, os.WriteFile(dir+"/file", []byte("data"), 0o600), os.Symlink(dir, tree.From))
+	if err := tree.Complete(t.Context()); err == nil || !strings.Contains(err.Error(), tree.From) {
+		t.Errorf("Complete = %v, want a refusal that names the link", err)
+	}
+}
