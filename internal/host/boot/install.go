@@ -94,11 +94,20 @@ func (s System) reuseArrays(ctx context.Context, in Installation) error {
 		}
 	}
 	for _, a := range arrays {
-		if err := s.run(ctx, append(command{"mdadm", "--assemble", a.device(), "--run"}, s.halves(a)...)); err != nil {
+		if err := s.assemble(ctx, a); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// assemble leaves out a half without a superblock, as the initrd does. An interrupted AddDisk leaves one, and mdadm would stop at it.
+func (s System) assemble(ctx context.Context, a array, options ...string) error {
+	halves := slices.DeleteFunc(s.halves(a), func(half string) bool { return s.run(ctx, command{"mdadm", "--examine", half}) != nil })
+	if len(halves) == 0 {
+		return fmt.Errorf("no disk has a readable half of the mirror %s: attach the other boot disk, or install a new server", a.name)
+	}
+	return s.run(ctx, slices.Concat([]string{"mdadm", "--assemble", a.device(), "--run"}, options, halves))
 }
 
 func (s System) stopArrays(ctx context.Context) {
@@ -178,7 +187,7 @@ func (s System) configure(ctx context.Context, in Installation) error {
 // Inspect lets read see an earlier installation, and writes nothing to its disks. root/etc has only the files that were changed.
 func Inspect(ctx context.Context, installation string, read func(root string) error) error {
 	s, state := System{target: installation}, arrays[0]
-	if err := s.run(ctx, append(command{"mdadm", "--assemble", state.device(), "--run", "--readonly"}, s.halves(state)...)); err != nil {
+	if err := s.assemble(ctx, state, "--readonly"); err != nil {
 		return err
 	}
 	defer s.stopArrays(ctx)

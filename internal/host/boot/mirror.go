@@ -78,24 +78,32 @@ func (s System) diskState(d drive) Disk {
 	if _, err := os.Stat(s.unbootableMark(d)); err == nil {
 		return Disk{Path: d.path, State: Failed}
 	}
-	return s.memberState(d)
+	return s.memberState(d, arrays)
 }
 
-// memberState considers only the disk's halves of the mirrors.
-func (s System) memberState(d drive) Disk {
+// runningArrays leaves out the second array if the initrd has stopped it. No server boots without the first.
+func (s System) runningArrays() []array {
+	if s.attribute(arrays[1], "raid_disks") == "" {
+		return arrays[:1]
+	}
+	return arrays
+}
+
+// memberState considers only the disk's halves of the given mirrors.
+func (s System) memberState(d drive, mirrors []array) Disk {
 	disk := Disk{Path: d.path}
-	for _, a := range arrays {
+	for _, a := range mirrors {
 		flags := s.memberFlags(a, d)
 		switch {
 		case len(flags) == 0 || slices.Contains(flags, "faulty"):
 			return Disk{Path: d.path, State: Failed}
 		case slices.Contains(flags, "in_sync"):
-			disk.Percent += 100 / len(arrays)
+			disk.Percent += 100 / len(mirrors)
 		default:
 			disk.State = Rebuilding
 			var done, total int
 			if _, err := fmt.Sscanf(s.attribute(a, "sync_completed"), "%d / %d", &done, &total); err == nil && total > 0 {
-				disk.Percent += 100 * done / total / len(arrays)
+				disk.Percent += 100 * done / total / len(mirrors)
 			}
 		}
 	}

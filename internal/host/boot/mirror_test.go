@@ -2,6 +2,7 @@ package boot
 
 import (
 	"fmt"
+	"os"
 	"reflect"
 	"strings"
 	"testing"
@@ -60,5 +61,17 @@ func TestLayoutFitsTheDiskAndGRUB(t *testing.T) {
 	}
 	if want := fmt.Sprintf("($disk,gpt%d)/grubenv", grubVariables.number()); !strings.Contains(grubConfig, want) {
 		t.Errorf("grub.cfg does not read %s", want)
+	}
+}
+
+func TestHalfWithoutASuperblockIsNotAssembled(t *testing.T) {
+	s := newServer(t)
+	s.must(s.createFile("/bin/mdadm", `#!/bin/sh
+case "$*" in */dev/sdb*) exit 1 ;; --assemble*) echo "$*" >>"$0.calls" ;; esac`))
+	s.must(os.Chmod(s.Root+"/bin/mdadm", 0o755))
+	s.must(s.reuseArrays(t.Context(), Installation{Disks: []string{"/dev/sda", "/dev/sdb"}, Progress: func(string, int) {}}))
+	const want = "--assemble /dev/md0 --run /dev/sda6\n--assemble /dev/md1 --run /dev/sda7"
+	if got := s.readText("/bin/mdadm.calls"); got != want {
+		t.Errorf("mdadm has got %q, want %q", got, want)
 	}
 }

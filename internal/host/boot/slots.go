@@ -33,7 +33,7 @@ func (s System) onEachDisk(step func(drive) error) (err error) {
 	working := 0
 	for _, d := range s.drives() {
 		fault := step(d)
-		if s.memberState(d).State == Failed {
+		if s.memberState(d, s.runningArrays()).State == Failed {
 			continue
 		}
 		working++
@@ -74,11 +74,15 @@ func (s System) unbootableMark(d drive) string {
 
 func (s System) writeDisk(ctx context.Context, d drive, l *ledger, now thisBoot) (changed bool, err error) {
 	if !s.holds(d.partitions[l.Kept], l.Images[l.Kept]) {
+		source, err := s.findSource(d, l.Kept, l.Images[l.Kept])
+		if err != nil {
+			return false, err
+		}
 		// Without variables, GRUB passes on to the next disk, and does not start half of an image.
 		if _, err := s.writeVariables(d, environmentBlock("")); err != nil {
 			return false, err
 		}
-		if err := s.restoreSlot(ctx, d, l.Kept, l.Images[l.Kept]); err != nil {
+		if err := s.writeSlot(ctx, d.partitions[l.Kept], source, l.Images[l.Kept]); err != nil {
 			return false, err
 		}
 	}
@@ -88,7 +92,9 @@ func (s System) writeDisk(ctx context.Context, d drive, l *ledger, now thisBoot)
 	spare := l.Images[l.spare()]
 	if (l.WayBack || l.stage(now) == Trying) && !s.holds(d.partitions[l.spare()], spare) {
 		// The disk boots without this image, and a trial of it falls back. The next change tries again.
-		_ = s.restoreSlot(ctx, d, l.spare(), spare)
+		if source, err := s.findSource(d, l.spare(), spare); err == nil {
+			_ = s.writeSlot(ctx, d.partitions[l.spare()], source, spare)
+		}
 	}
 	return changed, nil
 }
@@ -108,8 +114,20 @@ func (s System) holds(path string, image osimage.Manifest) bool {
 	return err == nil && found == image && !slices.Contains(strings.Fields(s.readText(damagedList)), path)
 }
 
-// restoreSlot copies an image from memory, or from another disk.
-func (s System) restoreSlot(ctx context.Context, to drive, slot role, image osimage.Manifest) error {
+// hasIntactCopy reports whether any disk has an image in a slot. It reads the whole image.
+func (s System) hasIntactCopy(slot role, image osimage.Manifest) bool {
+	return slices.ContainsFunc(s.drives(), func(d drive) bool {
+		f, err := os.Open(s.Root + d.partitions[slot])
+		if err != nil {
+			return false
+		}
+		defer f.Close()
+		return osimage.CheckCopy(f, image) == nil
+	})
+}
+
+// findSource returns the file from which a disk can get an image: that in memory, or the slot of another disk.
+func (s System) findSource(to drive, slot role, image osimage.Manifest) (string, error) {
 	sources := []string{runningImage}
 	for _, d := range s.drives() {
 		if d.path != to.path {
@@ -118,10 +136,10 @@ func (s System) restoreSlot(ctx context.Context, to drive, slot role, image osim
 	}
 	for _, source := range sources {
 		if s.holds(source, image) {
-			return s.writeSlot(ctx, to.partitions[slot], s.Root+source, image)
+			return s.Root + source, nil
 		}
 	}
-	return fmt.Errorf("no boot disk has version %s: install this server again, and keep its identity", image.Version)
+	return "", fmt.Errorf("no boot disk has version %s: install this server again, and keep its identity", image.Version)
 }
 
 func (s System) writeSlot(ctx context.Context, partition, file string, image osimage.Manifest) error {

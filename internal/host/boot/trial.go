@@ -143,6 +143,9 @@ func (s System) StartPrevious(ctx context.Context) error {
 		if now.image == l.Images[l.Kept] {
 			l.Kept = l.spare()
 		}
+		if previous := l.Images[l.Kept]; !s.hasIntactCopy(l.Kept, previous) {
+			return fmt.Errorf("no boot disk has an intact copy of version %s: install its update file instead", previous.Version)
+		}
 		return s.commit(ctx, l, now)
 	})
 }

@@ -154,3 +154,41 @@ func TestDiskThatCannotBeMadeBootableHasFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestDamagedPreviousImageIsNotStarted(t *testing.T) {
+	for _, length := range []int64{0, osimage.HeaderSize + 1} {
+		s := newServer(t)
+		s.update(2, "sda")
+		s.must(os.Truncate(s.Root+"/dev/sda4", length))
+		s.must(os.Truncate(s.Root+"/dev/sdb4", length))
+		if err := s.StartPrevious(t.Context()); err == nil {
+			t.Errorf("an image with %d bytes was chosen", length)
+		}
+		s.wantVersions(s.bootFrom("sda"), "2", "1")
+	}
+}
+
+func TestVariablesStayIfNoDiskCanReplaceTheImage(t *testing.T) {
+	s := newServer(t)
+	s.must(s.Try(t.Context(), "first", s.updateFile(2), time.Minute))
+	s.runGRUB("sda")
+	slots := []string{s.Root + "/dev/sda4", s.Root + "/dev/sdb4"}
+	for _, slot := range slots {
+		s.must(os.Rename(slot, slot+".away"))
+	}
+	if _, err := s.Start(t.Context()); err == nil {
+		t.Error("Start has succeeded although the kept image cannot be read")
+	}
+	for _, slot := range slots {
+		s.must(os.Rename(slot+".away", slot))
+	}
+	s.wantVersions(s.bootFrom("sda"), "1", "")
+}
+
+func TestImagesDoNotNeedTheMirrorOfTheLogs(t *testing.T) {
+	s := newServer(t)
+	s.update(2, "sda")
+	s.must(os.RemoveAll(s.Root + "/sys/block/md1"))
+	s.must(s.StartPrevious(t.Context()))
+	s.wantVersions(s.bootFrom("sdb"), "1", "2")
+}
