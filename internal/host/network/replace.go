@@ -6,14 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/vishvananda/netlink"
 
-	"quorate/internal/durable"
 	"quorate/internal/netplan"
 )
 
@@ -31,7 +27,7 @@ func (s *Server) replace(ctx context.Context, from, to []netplan.Stack, ownMTUs 
 			outdated = append(outdated, stack...)
 		}
 	}
-	if err := s.writeFiles(activeFiles, to); err != nil {
+	if err := s.writeActiveFiles(to); err != nil {
 		return err
 	}
 	err = s.run(ctx, "systemctl", "stop", "systemd-networkd.socket", "systemd-networkd.service")
@@ -73,25 +69,4 @@ func (k *kernel) clearNIC(nic netlink.Link, mtu int) error {
 		_ = netlink.AddrDel(nic, &address) // it may have gone with its primary address
 	}
 	return netlink.LinkSetMTU(nic, mtu)
-}
-
-// writeFiles makes the files with a prefix those of a layout.
-func (s *Server) writeFiles(prefix string, layout []netplan.Stack) error {
-	prefix = s.Root + prefix
-	if err := os.MkdirAll(filepath.Dir(prefix), 0o755); err != nil {
-		return err
-	}
-	files := netplan.Files(layout...)
-	for name, text := range files {
-		if err := durable.Write(prefix+name, []byte("# From the network plan of Quorate.\n"+text), 0o644); err != nil {
-			return err
-		}
-	}
-	present, err := filepath.Glob(prefix + "*")
-	for _, path := range present {
-		if files[strings.TrimPrefix(path, prefix)] == "" {
-			err = errors.Join(err, os.Remove(path))
-		}
-	}
-	return err
 }

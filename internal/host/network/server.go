@@ -53,7 +53,7 @@ type configuration struct {
 	Plan   *netplan.Plan
 	// OwnMTUs has the MTU that each NIC had before any plan, by MAC address.
 	OwnMTUs map[string]int
-	// Undoing means that the trial can no longer be kept.
+	// Undoing means that the trial can no longer be kept, and that Restore must not bring its files back.
 	Undoing bool
 }
 
@@ -207,15 +207,20 @@ func (s *Server) Undo(ctx context.Context, trial string) error {
 		if active.Trial == kept.Trial || trial != "" && trial != active.Trial {
 			return nil
 		}
-		active.Undoing = true
-		if err := s.write(trialFile, active); err != nil {
-			return err
-		}
-		if err := s.replace(ctx, active.layout(), kept.layout(), active.OwnMTUs); err != nil {
+		if err := s.revert(ctx, active, kept.layout()); err != nil {
 			return err
 		}
 		return os.Remove(s.Root + trialFile)
 	})
+}
+
+// revert replaces the active configuration. It marks that first, because the restart of systemd-networkd may run Restore.
+func (s *Server) revert(ctx context.Context, active configuration, to []netplan.Stack) error {
+	active.Undoing = true
+	if err := s.write(trialFile, active); err != nil {
+		return err
+	}
+	return s.replace(ctx, active.layout(), to, active.OwnMTUs)
 }
 
 // Restore writes systemd-networkd's files at a boot. It takes no lock, because a change that holds it restarts systemd-networkd.
@@ -224,7 +229,7 @@ func (s *Server) Restore() error {
 	if err != nil || active.Undoing {
 		return err
 	}
-	return s.writeFiles(activeFiles, active.layout())
+	return s.writeActiveFiles(active.layout())
 }
 
 // Release turns the kept plan into files of the administrator, without a change of the networks.
@@ -236,13 +241,13 @@ func (s *Server) Release(ctx context.Context) error {
 		if kept.layout() == nil {
 			return nil
 		}
-		if err := s.writeFiles(releasedFiles, kept.layout()); err != nil {
+		if err := s.writeReleasedFiles(kept.layout()); err != nil {
 			return err
 		}
 		if err := s.forget(); err != nil {
 			return err
 		}
-		return s.writeFiles(activeFiles, nil)
+		return s.writeActiveFiles(nil)
 	})
 }
 
@@ -252,7 +257,7 @@ func (s *Server) Reset(ctx context.Context) error {
 		if active.Trial == "" {
 			return errors.New("this server has no network plan")
 		}
-		if err := s.replace(ctx, active.layout(), nil, active.OwnMTUs); err != nil {
+		if err := s.revert(ctx, active, nil); err != nil {
 			return err
 		}
 		return s.forget()

@@ -125,3 +125,49 @@ func TestServerWithAnotherManagerIsLeftAlone(t *testing.T) {
 		}
 	}
 }
+
+// The restart of systemd-networkd starts the boot unit, if that has not run since it was enabled.
+func TestBootUnitDoesNotUndoAReset(t *testing.T) {
+	s := newFakeServer(t)
+	s.must(s.try("1"))
+	s.must(s.Keep(t.Context(), "1"))
+	s.put("/bin/systemctl.fails", "") // this leaves the files as they are during the restart
+	if s.Reset(t.Context()) == nil {
+		t.Fatal("the reset has succeeded without systemctl")
+	}
+	s.must(s.Restore())
+	s.expect("during a reset", activeFiles, "")
+	s.must(os.Remove(s.Root + "/bin/systemctl.fails"))
+	s.must(s.Reset(t.Context()))
+}
+
+func TestNewPlanReplacesOnlyTheReleasedDevicesOfItsNICs(t *testing.T) {
+	s := newFakeServer(t)
+	s.must(s.writeReleasedFiles(netplan.Layout(&netplan.Plan{
+		Networks: []*netplan.Network{
+			{Name: netplan.Management, Nics: []string{"eno1"}, Bond: netplan.LACP, Subnet: "10.0.0.0/24"},
+			{Name: netplan.Storage, Nics: []string{"eno2"}, Vlan: 20, Subnet: "10.1.0.0/24"},
+		},
+		Servers: []*netplan.Server{{
+			Name: "s1", Nics: map[string]string{"eno1": "02:00:00:00:00:01", "eno2": "02:00:00:00:00:02"},
+			Addresses: map[string]string{netplan.Management: "10.0.0.1", netplan.Storage: "10.1.0.1"},
+		}},
+	}, "s1")))
+	expectFiles := func(when, prefix, want string) {
+		t.Helper()
+		paths, _ := filepath.Glob(s.Root + prefix + "*")
+		if got := strings.ReplaceAll(strings.Join(paths, " "), s.Root+prefix, ""); got != want {
+			t.Errorf("%s, the files %s* are %q, want %q", when, prefix, got, want)
+		}
+	}
+	s.must(s.try("2"))
+	s.must(s.Undo(t.Context(), "2"))
+	expectFiles("after an undo", activeFiles, "")
+	s.must(s.try("1"))
+	s.must(s.Keep(t.Context(), "1"))
+	s.boot()
+	expectFiles("with the new plan", activeFiles, "bond-management.network nic-020000000001.network")
+	s.must(s.Release(t.Context()))
+	expectFiles("after its release", releasedFiles,
+		"nic-020000000001.network nic-020000000002.network vlan-storage.netdev vlan-storage.network")
+}
