@@ -173,7 +173,13 @@ func (p *procedure) build(ctx context.Context, source Source) error {
 		}
 		committed = true
 		// A copy is slow, and a database without claims lets the name be taken, or its VM be saved or moved, meanwhile.
-		return p.checkNameAgain(context.WithoutCancel(ctx))
+		if err := p.checkNameAgain(context.WithoutCancel(ctx)); err != nil {
+			return err
+		}
+		if p.target.Replaces && p.cleanUp == nil { // that VM has appeared since the plan, so Displace has not checked it
+			return p.refuseTaken(p.Name)
+		}
+		return nil
 	})
 	if err == nil && !committed {
 		return errors.New("the VM was made without a commit of its task: this is a bug")
