@@ -18,6 +18,8 @@ const (
 	// statusAsleep is the exit status that smartctl is asked to use for a sleeping disk. Its default, 2, also means that the
 	// device could not be opened (smartctl(8), --nocheck).
 	statusAsleep = 3
+	// statusNoIdentity is also that of an ATA disk that fails IDENTIFY DEVICE, for which the JSON has no message (FAILID in ataprint.cpp).
+	statusNoIdentity = 2
 )
 
 type diskKey struct {
@@ -124,6 +126,9 @@ func readSMART(ctx context.Context, smartctl string, disk diskKey) (smartReport,
 		return report, nil
 	}
 	report, err := parseSMART(output)
+	if err == nil && disk.deviceType == "sat" && output.status == statusNoIdentity && report.Model == "" {
+		return smartReport{}, errors.New("the disk does not identify itself: check it and its cable")
+	}
 	if err == nil {
 		lastReports.Store(disk, report)
 	}
