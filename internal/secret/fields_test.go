@@ -1,6 +1,7 @@
 package secret
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -52,5 +53,15 @@ func TestLogFilter(t *testing.T) {
 	const want = "a (hidden) map[error:bad (hidden) text:(hidden) with:(hidden)]"
 	if all := logged.All(); len(all) != 1 || all[0].Message+" "+fmt.Sprint(all[0].ContextMap()) != want {
 		t.Errorf("the log has %v, want %q", all, want)
+	}
+}
+
+func TestLogFilterReadsStringers(t *testing.T) {
+	core, logged := observer.New(zap.InfoLevel)
+	var filter LogFilter
+	filter.Set([]string{"s3cret"})
+	filter.Wrap(zap.New(core)).Warn("", zap.Stringer("reason", bytes.NewBufferString("bad s3cret")))
+	if got := logged.All()[0].ContextMap()["reason"]; got != "bad (hidden)" {
+		t.Errorf("the log has %q, want the secret hidden", got)
 	}
 }

@@ -1,6 +1,7 @@
 package secret
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -9,7 +10,7 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// LogFilter hides secrets in the messages, strings and errors of a log. The zero value hides nothing.
+// LogFilter hides secrets in the messages, strings, errors and Stringers of a log. The zero value hides nothing.
 type LogFilter struct {
 	remover atomic.Pointer[strings.Replacer]
 }
@@ -34,6 +35,9 @@ func (f *LogFilter) fields(fields []zapcore.Field) []zapcore.Field {
 	for i, field := range fields {
 		if field.Type == zapcore.StringType {
 			fields[i].String = f.text(field.String)
+		}
+		if field.Type == zapcore.StringerType {
+			fields[i] = zap.String(field.Key, f.text(fmt.Sprint(field.Interface)))
 		}
 		err, isError := field.Interface.(error)
 		if isError && f.text(err.Error()) != err.Error() {
