@@ -25,7 +25,8 @@ const (
 	dhcpFile        = "/run/systemd/network/50-installer.network"
 )
 
-var urlSecrets = regexp.MustCompile(`(://).*@|\?.*`)
+// urlSecrets matches all but the scheme if an @ follows a ?, because either of them may be part of a secret.
+var urlSecrets = regexp.MustCompile(`(://)(?:.*\?.*@.*|.*@)|\?.*`)
 
 // publicURL removes a password and a query, because all terminals show the URL.
 func publicURL(address string) string { return urlSecrets.ReplaceAllString(address, "$1") }

@@ -159,3 +159,15 @@ func TestFailedInstallationIsNotConsideredDone(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestShownURLHasNoSecret(t *testing.T) {
+	for address, want := range map[string]string{
+		"https://anna:secret@host.test/a?key=secret":    "https://host.test/a",
+		"https://host.test/a?user=anna@corp&key=secret": "https://",
+		"https://anna:secret?@host.test/a":              "https://",
+	} {
+		if got := publicURL(address); got != want {
+			t.Errorf("%s is shown as %s, want %s", address, got, want)
+		}
+	}
+}
