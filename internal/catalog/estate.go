@@ -52,7 +52,7 @@ var (
 		"the import from {source} has ended with {done} of {count} VMs{reason}")
 	EstateImportMoves = event("estate-import-moves", info, "{node} was lost, so another node continues the import from {source}")
 	TaskVMsFrom       = phrase("task-vms-from", "VMs from {source}")
-	NoSuchVMInSource  = phrase("no-such-vm-in-source", "{source} has no VM {given:q}: see {action}", "estate list {source}")
+	NoSuchVMInSource  = phrase("no-such-vm-in-source", "{source} has no VM {given:q}: see {action}", "estate list {source:sh}")
 	SourceVMAmbiguous = phrase("source-vm-ambiguous",
 		"several VMs have the name {given:q}: name one by its ID, such as {first:q} or {second:q}")
 	NoSuchSourceNetwork = phrase("no-such-source-network",
