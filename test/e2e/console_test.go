@@ -30,7 +30,7 @@ func TestWebConsole(t *testing.T) {
 
 	c := webConsole{s, b}
 	c.wizard("Summary", "Validate the cluster", nil, "What was found")
-	c.wizard("Storage", "Configure the quorum", map[string]string{"Mode": "node-and-disk-majority"}, "3 of 3 votes are present")
+	c.wizard("Storage", "Configure the quorum", map[string]string{"Mode": "node and disk majority"}, "3 of 3 votes are present")
 	c.wizard("Storage", "Add a shared volume", map[string]string{"Name": "Volume1"}, "Volume1 is there")
 
 	img, err := guest.Build(t.Context(), guest.Options{})

@@ -51,3 +51,11 @@ func TestLanguageOfARequest(t *testing.T) {
 		}
 	}
 }
+
+func TestHyphenatedWordsHaveAnEnglishPhrase(t *testing.T) {
+	for word := range catalogues["ru"].Words {
+		if shown := Word(English, word); strings.Contains(shown, "-") {
+			t.Errorf("English pages show %q: add a phrase to the words of en.json", shown)
+		}
+	}
+}

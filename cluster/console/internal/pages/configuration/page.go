@@ -53,7 +53,7 @@ func quorumPanel(a ui.Request) ui.Panel {
 		ID: "quorum", Title: a.T("Quorum"), Buttons: []ui.Opener{a.Opener("quorum", a.T("Change"))},
 		Columns: a.Headings("Name", "Has a vote", "State"),
 		Facts: []ui.PanelFact{
-			{Name: a.T("Mode"), Value: ui.TextCell(q.GetMode())},
+			{Name: a.T("Mode"), Value: ui.TextCell(a.Word(q.GetMode()))},
 			{Name: a.T("Votes"), Value: ui.PanelCell{
 				Text: a.T("%d of %d votes are present, and %d are needed.", q.GetHave(), q.GetTotal(), q.GetNeeded()), Detail: a.Margin(),
 			}},

@@ -22,7 +22,7 @@ var setQuorum = ui.Wizard{
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		var modes []ui.Option
 		for _, m := range quorum.Modes() {
-			modes = append(modes, ui.Option{Value: string(m), Text: string(m), Hint: quorumTexts[m].In(a.Lang)})
+			modes = append(modes, ui.Option{Value: string(m), Text: a.Word(string(m)), Hint: quorumTexts[m].In(a.Lang)})
 		}
 		disks := []ui.Option{{Text: a.T("the present one, or chosen by size")}}
 		for _, d := range a.Status.Disks {
@@ -45,7 +45,7 @@ var setQuorum = ui.Wizard{
 			return ui.Plan{}, err
 		}
 		return ui.Plan{
-			Title: a.T("Use %s?", r.Mode),
+			Title: a.T("Use %s?", a.Word(r.Mode)),
 			Facts: []ui.Fact{
 				{Name: a.T("Votes"), Text: quorumTexts[quorum.Mode(r.Mode)].In(a.Lang)},
 				{Name: a.T("Witness disk"), Text: r.Witness},
