@@ -77,14 +77,14 @@ func quorumPanel(a ui.Request) ui.Panel {
 }
 
 func cpuModelPanel(a ui.Request) ui.Panel {
-	p := ui.Panel{ID: "cpu", Title: a.T("CPU model of VMs"), Columns: a.Headings("Node", "CPU", "Best model")}
+	p := ui.Panel{ID: "cpu", Title: a.T("CPU model of VMs"), Columns: a.Headings("Node", "CPU", "Best model that it supports")}
 	res := ui.ReadPart(a, &p, ui.Service.ClusterCpu, &apipb.ClusterCpuRequest{})
 	if res == nil {
 		return p
 	}
 	model := ui.TextCell(res.Model)
 	if res.Auto {
-		model.Detail = a.T("the best that all nodes support")
+		model.Detail = a.T("automatic: the best that all nodes support")
 	}
 	var waiting []string
 	for _, m := range res.Machines {
@@ -92,16 +92,17 @@ func cpuModelPanel(a ui.Request) ui.Panel {
 			waiting = append(waiting, m.Name)
 		}
 	}
+	p.Notes = []string{a.T("The model is the set of CPU features that a guest sees. A VM can migrate only to nodes that support its model.")}
 	p.Buttons = []ui.Opener{a.Opener("cpu-model", a.T("Change"))}
 	p.Facts = []ui.PanelFact{
-		{Name: a.T("Model"), Value: model},
-		{Name: a.T("All nodes support"), Value: ui.PanelCell{Text: res.Baseline, Reason: message.Plain(res.WhyNone)}},
-		{Name: a.T("Get it at their next start"), Value: ui.TextCell(a.SomeOf(waiting))},
+		{Name: a.T("Default model for VMs"), Value: model},
+		{Name: a.T("Best model that all nodes support"), Value: ui.PanelCell{Text: res.Baseline, Reason: message.Plain(res.WhyNone)}},
+		{Name: a.T("VMs that change model at their next start"), Value: ui.TextCell(a.SomeOf(waiting))},
 	}
 	for _, n := range res.Nodes {
 		best := ui.TextCell(n.Most)
 		if len(n.LacksOfSet) > 0 {
-			best.Sign, best.Detail = "risk", a.T("lacks %s", a.SomeOf(n.LacksOfSet))
+			best.Sign, best.Detail = "risk", a.T("lacks features of the default model: %s", a.SomeOf(n.LacksOfSet))
 		}
 		p.Rows = append(p.Rows, ui.PanelRow{
 			ID: n.Name, Cells: []ui.PanelCell{a.NameCell(n.Name), {Text: n.Processor, Detail: n.Accelerator}, best},
@@ -178,7 +179,7 @@ var setClusterCPU = ui.Wizard{
 	AtOnce: true, Edits: true, Back: ui.BackTo("/settings"),
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		res, err := ui.ReadNow(a, ui.Service.ClusterCpu, &apipb.ClusterCpuRequest{})
-		models, current := []ui.Option{{Value: "auto", Text: a.T("the best that all nodes support")}}, "auto"
+		models, current := []ui.Option{{Value: "auto", Text: a.T("automatic: the best that all nodes support")}}, "auto"
 		if res.GetSet() && !res.Auto {
 			current = res.Model
 		}
