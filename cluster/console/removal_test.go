@@ -52,3 +52,15 @@ func TestDependenciesLeadToEachOther(t *testing.T) {
 	pageWith(t, b, s.URL+"/needs?kind=volume&name=Volume1", "gold")
 	has(t, b, s.URL+"/needs?kind=volume&name=Volume1", "Needed by", "/needs?kind=vm", "It needs")
 }
+
+func TestDiskIsNotOfferedItsOwnVolume(t *testing.T) {
+	f := equippedFake()
+	c, s := serve(t, f)
+	b := browser(t, c, s, "anna")
+	form := s.URL + "/wizard?do=vm-disk-move&name=vWS08-WEB01&disk=disk0.raw"
+	has(t, b, form, "There is no other volume")
+	f.change(func(s *apipb.StatusResponse) {
+		s.Volumes = append(s.Volumes, &apipb.VolumeInfo{Name: "Volume2", State: "online", Size: 1 << 40})
+	})
+	has(t, b, form, `value="Volume2" selected`, `!value="Volume1"`)
+}

@@ -128,3 +128,12 @@ func (p Page) FailbackField(current string) Field {
 		Options: []Option{{Value: "never", Text: p.T("never")}, {Value: "at-once", Text: p.T("immediately")}},
 	}
 }
+
+// OtherVolumeField offers the volumes that are online, except one.
+func OtherVolumeField(a Request, name, except string) (Field, error) {
+	volumes := slices.DeleteFunc(VolumesOf(a), func(v Option) bool { return v.Value == except })
+	if len(volumes) == 0 {
+		return Field{}, i18n.Fault("there is no other volume that is online: add one under Storage")
+	}
+	return Choose(Field{Name: name, Label: "Volume"}, volumes...), nil
+}

@@ -14,20 +14,11 @@ import (
 
 type drainStream = connect.ServerStreamForClient[apipb.VolumeDrainUpdate]
 
-// targetField offers the volumes that are online, except one.
-func targetField(a ui.Request, name, except string) (ui.Field, error) {
-	volumes := slices.DeleteFunc(ui.VolumesOf(a), func(v ui.Option) bool { return v.Value == except })
-	if len(volumes) == 0 {
-		return ui.Field{}, i18n.Fault("there is no other volume that is online: add one under Storage")
-	}
-	return ui.Choose(ui.Field{Name: name, Label: "Volume"}, volumes...), nil
-}
-
 var drainVolume = ui.Wizard{
 	Title: "Drain a volume", Intro: "Everything on it moves to another volume. The VMs keep running.",
 	Back: ui.BackToNamed("/volume"), ShowsJob: true,
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
-		to, err := targetField(a, "to", in.Get("name"))
+		to, err := ui.OtherVolumeField(a, "to", in.Get("name"))
 		return []ui.Field{
 			ui.SubjectField(in, "name"), to,
 			{Name: "bandwidth", Label: "Bandwidth limit", Hint: "As in 100 MiB/s. Empty: no limit.", Kind: "rate", Advanced: true},
@@ -98,7 +89,7 @@ var movePeer = ui.Wizard{
 	Title: "Move the replicas of a peer", Intro: "They move to another volume with their restore points. Replication continues.",
 	Back: ui.BackTo("/replicas"), ShowsJob: true,
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
-		to, err := targetField(a, "volume", ui.ItemNamed(a.Status.Peers, in.Get("peer")).GetVolume())
+		to, err := ui.OtherVolumeField(a, "volume", ui.ItemNamed(a.Status.Peers, in.Get("peer")).GetVolume())
 		return []ui.Field{
 			ui.SubjectField(in, "peer"), to,
 			{Name: "without-restore-points", Label: "Copy nothing: the previous volume is lost", Kind: "tick", Advanced: true},

@@ -1,6 +1,7 @@
 package vms
 
 import (
+	"cmp"
 	"context"
 
 	"connectrpc.com/connect"
@@ -15,14 +16,19 @@ var moveVMDisk = ui.Wizard{
 	Title: "Move a disk to another volume", Intro: "The VM keeps running meanwhile.", Operators: true, ByTag: true,
 	Back: ui.BackToNamed("/machine"), ShowsJob: true,
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
-		volumes := ui.VolumesOf(a)
-		if len(volumes) == 0 {
-			return nil, ui.ErrNoVolume
+		m, err := loadVM(a, in.Get("name"))
+		if err != nil {
+			return nil, err
 		}
+		disk, err := chosenDisk(in, m)
+		if err != nil {
+			return nil, cmp.Or(m.Unreadable, err)
+		}
+		to, err := ui.OtherVolumeField(a, "to", disk.Volume)
 		return []ui.Field{
-			ui.SubjectField(in, "name"), ui.SubjectField(in, "disk"), ui.Choose(ui.Field{Name: "to", Label: "Volume"}, volumes...),
+			ui.SubjectField(in, "name"), ui.SubjectField(in, "disk"), to,
 			{Name: "bandwidth", Label: "Bandwidth limit", Hint: "As in 100 MiB/s. Empty: no limit.", Kind: "rate", Advanced: true},
-		}, nil
+		}, err
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
 		r := &apipb.VmDiskMoveRequest{Name: in.Get("name"), Disk: in.Get("disk"), To: in.Get("to"), Bandwidth: in.Rate("bandwidth")}

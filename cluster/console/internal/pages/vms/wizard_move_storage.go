@@ -16,20 +16,12 @@ var moveStorage = ui.Wizard{
 	Title: "Move a VM to another volume", Intro: "The VM keeps running meanwhile.", Operators: true, ByTag: true,
 	Back: ui.BackTo("/machines"), ShowsJob: true,
 	Fields: func(a ui.Request, in ui.Input) ([]ui.Field, error) {
-		var volumes []ui.Option
-		for _, v := range ui.VolumesOf(a) {
-			if g := ui.GroupNamed(a.Status, in.Get("name")); g == nil || g.Volume != v.Value {
-				volumes = append(volumes, v)
-			}
-		}
-		if len(volumes) == 0 {
-			return nil, i18n.Fault("there is no other volume that is online: add one under Storage")
-		}
+		to, err := ui.OtherVolumeField(a, "to", ui.GroupNamed(a.Status, in.Get("name")).GetVolume())
 		return []ui.Field{
 			{Name: "name", Label: "VM", Kind: "text", Must: true, Value: in.Get("name")},
-			ui.Choose(ui.Field{Name: "to", Label: "Volume"}, volumes...),
+			to,
 			{Name: "bandwidth", Label: "Bandwidth limit", Hint: "As in 100 MiB/s. Empty: no limit.", Kind: "rate", Advanced: true},
-		}, nil
+		}, err
 	},
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
 		r := &apipb.VmMoveStorageRequest{Name: in.Get("name"), To: in.Get("to"), Bandwidth: in.Rate("bandwidth")}
