@@ -57,3 +57,8 @@ func TestDiskThatExceedsItsVolumeGetsAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchInAVolumeStaysOnItsPage(t *testing.T) {
+	c, s := serve(t, &fake{})
+	has(t, browser(t, c, s, "rita"), s.URL+"/volume?name=Volume1", `<input type="hidden" name="name" value="Volume1">`)
+}

@@ -17,7 +17,7 @@ import (
 // showContents adds the panel that says what fills a volume.
 func showContents(a ui.Request, v *apipb.VolumeInfo) {
 	p := ui.Panel{
-		ID: "contents", Title: a.T("What fills it"), Search: a.T("Name"),
+		ID: "contents", Title: a.T("What fills it"), Search: a.T("Name"), Subject: v.Name,
 		Columns: a.Headings("Name", "State", "Used", "Of that, checkpoints", "Size of the disks"),
 	}
 	client := apipbconnect.NewSpaceServiceClient(a.Server.TransportOf(a.User), "http://clusterd")
