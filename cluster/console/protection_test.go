@@ -257,3 +257,20 @@ func TestRestoreInPlace(t *testing.T) {
 		t.Errorf("requests to the cluster = %q, want %q", f.done(), want)
 	}
 }
+
+func TestChangedScheduleKeepsAVMThatHasLeft(t *testing.T) {
+	for schedule, vm := range map[string]string{"databases": "vWS08-SQL01", "nightly": "vWS08-WEB01"} {
+		f := &fake{plain: true}
+		f.change(func(s *apipb.StatusResponse) {
+			s.Groups = slices.DeleteFunc(s.Groups, func(g *apipb.GroupInfo) bool { return g.Name == vm })
+		})
+		c, s := serve(t, f)
+		b := browser(t, c, s, "anna")
+		form, _ := fillIn(t, b, s.URL, "schedule&schedule="+schedule, "keep=9d", "check")
+		confirmForm(t, c, b, s.URL, form)
+		r, _ := f.lastRequest("BackupScheduleSet").(*apipb.BackupScheduleSetRequest)
+		if r.GetKeep() != "9d" || r.All || len(r.Machines)+len(r.Tags)+len(r.Except) > 0 {
+			t.Errorf("a change of the retention of %s has sent {%v}, want it to leave the selection of VMs alone", schedule, r)
+		}
+	}
+}

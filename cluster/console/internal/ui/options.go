@@ -137,3 +137,8 @@ func OtherVolumeField(a Request, name, except string) (Field, error) {
 	}
 	return Choose(Field{Name: name, Label: "Volume"}, volumes...), nil
 }
+
+// SameNames reports whether two lists have the same names, in any order.
+func SameNames(x, y []string) bool {
+	return slices.Equal(slices.Sorted(slices.Values(x)), slices.Sorted(slices.Values(y)))
+}

@@ -84,6 +84,9 @@ func scheduleFields(a ui.Request, in ui.Input) ([]ui.Field, error) {
 	day := ui.Option{Value: "1d", Text: a.T("Day")}
 	week := ui.Option{Value: "7d", Text: a.T("Week")}
 	vms := ui.VMOptions(a.Status)
+	for _, absent := range absentVMs(a.Status, s) {
+		vms = append(vms, ui.Option{Value: absent, Text: absent, Hint: a.T("not in this cluster")})
+	}
 	return []ui.Field{
 		name,
 		{
@@ -142,18 +145,41 @@ func prepareSchedule(a ui.Request, in ui.Input) (ui.Plan, error) {
 	if len(faults) > 0 {
 		return ui.Plan{}, faults
 	}
-	p := ui.Plan{
-		Title: a.T("Save the schedule %s?", r.Name),
-		Command: ui.Clusterctl("backup schedule").With("--name", r.Name).With("--target", r.Target).With("--every", *r.Every).
-			With("--keep", *r.Keep).With("--window", *r.Window).With("--time-zone", *r.TimeZone).When(r.All, "--all").
-			WithList("--machines", r.Machines, "").WithEach("--tag", r.Tags).WithList("--except", r.Except, "").And(verification),
-		Run: ui.Calling(ui.Service.BackupScheduleSet, r, i18n.Say("The schedule %s was saved.", r.Name)),
-	}
+	p := ui.Plan{Title: a.T("Save the schedule %s?", r.Name)}
 	describeSchedule(a.Page, &p, r, existing.Schedules)
+	if len(absentVMs(a.Status, old)) > 0 && isSameSelection(r, old) {
+		omitSelection(r)
+	}
+	p.Command = ui.Clusterctl("backup schedule").With("--name", r.Name).With("--target", r.Target).With("--every", *r.Every).
+		With("--keep", *r.Keep).With("--window", *r.Window).With("--time-zone", *r.TimeZone).When(r.All, "--all").
+		WithList("--machines", r.Machines, "").WithEach("--tag", r.Tags).WithList("--except", r.Except, "").And(verification)
+	p.Run = ui.Calling(ui.Service.BackupScheduleSet, r, i18n.Say("The schedule %s was saved.", r.Name))
 	if old == nil && times.Check() == nil { // the API does not report since when the slots of an existing schedule are counted
 		p.Facts = append(p.Facts, ui.Fact{Name: a.T("First backups"), Text: firstRunsText(a.Page, times)})
 	}
 	return p, nil
+}
+
+// absentVMs returns the VMs that a schedule names and that have left the cluster. It keeps their names, because they may return.
+func absentVMs(status *apipb.StatusResponse, s vmSelection) []string {
+	present := map[string]bool{}
+	for _, g := range status.Groups {
+		present[g.Name] = ui.IsMachine(g)
+	}
+	return slices.DeleteFunc(slices.Concat(s.GetMachines(), s.GetExcept()), func(name string) bool { return present[name] })
+}
+
+func isSameSelection(x, y vmSelection) bool {
+	return ui.SameNames(x.GetMachines(), y.GetMachines()) && ui.SameNames(x.GetTags(), y.GetTags()) &&
+		ui.SameNames(x.GetExcept(), y.GetExcept())
+}
+
+// omitSelection makes a request keep the VMs of its schedule. The API refuses a request that names an absent VM.
+func omitSelection(r *apipb.BackupScheduleSetRequest) {
+	r.All = false
+	r.Machines = nil
+	r.Tags = nil
+	r.Except = nil
 }
 
 // checkSchedule returns the times of a schedule that begins now, or all errors in its values.

@@ -103,16 +103,13 @@ func prepareGroupPolicy(a ui.Request, in ui.Input) (ui.Plan, error) {
 	old := g.Policy
 	r := &apipb.GroupSetRequest{Name: g.Name}
 	flags := ui.Command{}
-	sameSet := func(x, y []string) bool {
-		return slices.Equal(slices.Sorted(slices.Values(x)), slices.Sorted(slices.Values(y)))
-	}
 	if value := in.Get("priority"); value != old.GetPriority() {
 		r.Priority, flags = &value, flags.With("--priority", value)
 	}
 	if nodes := in.List("preferred"); !slices.Equal(nodes, old.GetPreferred()) {
 		r.Preferred, flags = &apipb.NodeNames{Names: nodes}, flags.WithList("--preferred", nodes, "none")
 	}
-	if nodes := in.All("possible"); !sameSet(nodes, old.GetPossible()) {
+	if nodes := in.All("possible"); !ui.SameNames(nodes, old.GetPossible()) {
 		r.Possible, flags = &apipb.NodeNames{Names: nodes}, flags.WithList("--possible", nodes, "any")
 	}
 	if value := in.Get("failback"); value != old.GetFailback() {
@@ -124,7 +121,7 @@ func prepareGroupPolicy(a ui.Request, in ui.Input) (ui.Plan, error) {
 	if ms := cmp.Or(in.Millis("period"), old.GetFailoverPeriodMs()); ms != old.GetFailoverPeriodMs() {
 		r.FailoverPeriodMs, flags = &ms, flags.With("--failover-period", ui.DurationValue(ms))
 	}
-	if groups := in.All("after"); !sameSet(groups, old.GetAfter()) {
+	if groups := in.All("after"); !ui.SameNames(groups, old.GetAfter()) {
 		r.After, flags = &apipb.GroupNames{Names: groups}, flags.WithList("--after", groups, "none")
 	}
 	if ms := in.Millis("delay"); ms != old.GetAfterDelayMs() {
