@@ -212,3 +212,12 @@ func TestPicturesOfTheCluster(t *testing.T) {
 func userByTag(grants ...access.Grant) access.Caller {
 	return access.Caller{User: "tanja", Role: access.TagUser, Grants: access.NewGrants(grants...)}
 }
+
+func TestBannerDoesNotCountWhatCannotBeRead(t *testing.T) {
+	calls := []protoreflect.Name{"BackupStatus", "NotifyList", "FailoverList", "FenceList", "MigrationList", "TaskList"}
+	c, s := serve(t, &fake{plain: true, fails: calls})
+	b := browser(t, c, s, "anna")
+	for _, path := range []string{"/backups", "/notifications", "/failovers", "/fencing", "/migrations", "/tasks"} {
+		has(t, b, s.URL+path, `class="health is-unknown"`, "The current state cannot be read.", "the leader does not respond")
+	}
+}

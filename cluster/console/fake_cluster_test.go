@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -129,6 +130,9 @@ func (f *fake) recordAndRespond(next connect.UnaryFunc) connect.UnaryFunc {
 		if slices.Contains(f.stalls, method.Name()) {
 			<-ctx.Done()
 			return nil, ctx.Err()
+		}
+		if slices.Contains(f.fails, method.Name()) {
+			return nil, connect.NewError(connect.CodeUnavailable, errors.New("the leader does not respond"))
 		}
 		res, err := next(ctx, r)
 		text, fixed := fixedResponses[method.Name()]

@@ -36,6 +36,8 @@ type fake struct {
 	requests map[protoreflect.Name]proto.Message
 	// stalls lists the calls that never respond.
 	stalls []protoreflect.Name
+	// fails lists the calls that return an error.
+	fails []protoreflect.Name
 	// sockets is the directory with the sockets of a real VM, if any.
 	sockets string
 	// other is the console of another node, which may have made a code.

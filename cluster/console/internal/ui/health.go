@@ -65,6 +65,14 @@ func (p Page) WorstOrHeading(icon, title string, kinds ...string) Health {
 	return h
 }
 
+// RetractIfUnread replaces a title that was derived from a panel whose data could not be read. A title about a problem stays.
+func (p *Page) RetractIfUnread(source Panel) {
+	if len(source.Faults) > 0 && p.Health.Sign != "risk" && p.Health.Sign != "bad" {
+		p.Health.Sign = "unknown"
+		p.Health.Title = p.T("The current state cannot be read.")
+	}
+}
+
 // Verdict returns the banner for the whole cluster.
 func (p Page) Verdict() Health {
 	switch {

@@ -35,6 +35,7 @@ func backupsPage(a ui.Request) error {
 	} else if a.Health.Sign == "well" && len(all) > 0 {
 		a.Health.Title = a.T("Every VM has a backup.")
 	}
+	a.RetractIfUnread(vms)
 	targets, count := targetsPanel(a)
 	if count > 0 {
 		a.OfferButtons(a.Opener("schedule", a.T("Schedule backups")), a.Opener("backup-run", a.T("Back up now")))

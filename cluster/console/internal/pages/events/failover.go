@@ -35,6 +35,7 @@ func failoversPage(a ui.Request) error {
 		}})
 	}
 	a.Health = ui.Health{Sign: "failover", Title: a.T("%d failovers are recorded.", len(all))}
+	a.RetractIfUnread(p)
 	a.ShowPanels(p)
 	return nil
 }

@@ -19,8 +19,9 @@ func notificationsPage(a ui.Request) error {
 	res := ui.ReadPart(a, &p, ui.Service.NotifyList, &apipb.NotifyListRequest{})
 	a.Health = ui.Health{Sign: "well", Title: a.T("Events are sent to %d targets.", len(res.GetTargets()))}
 	if res != nil && len(res.Targets) == 0 {
-		a.Health.Title = a.T("Nobody is notified of failures.")
+		a.Health = ui.Health{Sign: "events", Title: a.T("Nobody is notified of failures.")}
 	}
+	a.RetractIfUnread(p)
 	anyFails := false
 	for _, t := range res.GetTargets() {
 		state := ui.PanelCell{Text: a.T("the last message was accepted")}

@@ -24,6 +24,7 @@ func migrationsPage(a ui.Request) error {
 	open := slices.DeleteFunc(slices.Clone(all), isDone)
 	all = slices.Concat(open, slices.DeleteFunc(all, func(u *apipb.MigrationUpdate) bool { return !u.Done }))
 	a.Health = ui.Health{Sign: "migrate", Title: a.T("%d migrations are in progress.", len(open))}
+	a.RetractIfUnread(p)
 	a.OfferButtons(a.Opener("migration-limits", a.T("Limits of migrations")))
 	ui.ShowPaged(a, p, all, func(u *apipb.MigrationUpdate) []string { return []string{u.Vm, u.From, u.To} },
 		func(u *apipb.MigrationUpdate) ui.PanelRow { return migrationRow(a, u) })

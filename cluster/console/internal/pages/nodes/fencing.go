@@ -44,6 +44,7 @@ func fencingPage(a ui.Request) error {
 		Sign: "node", Title: a.T("%d of %d nodes have a fence agent.", agents, len(a.Status.Nodes)),
 		Texts: []string{a.T("The cluster cuts a failed node off from the storage. A fence agent can also cut its power.")},
 	}
+	a.RetractIfUnread(p)
 	if agents > 0 {
 		a.OfferButtons(a.Opener("fence-test", a.T("Test the agents")))
 	}

@@ -181,6 +181,7 @@ func tasksPage(a ui.Request) error {
 	if slices.ContainsFunc(all, waitsForKey) {
 		a.Health.Sign = "risk"
 	}
+	a.RetractIfUnread(open)
 	a.ShowPanels(open)
 	slices.Reverse(ended)
 	history := ui.Panel{
