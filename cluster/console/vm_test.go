@@ -304,3 +304,18 @@ func TestListShowsStatesAndBackups(t *testing.T) {
 		t.Errorf("the VMs with no, an old and a recent backup are at %d, %d and %d, want that order", never, old, recent)
 	}
 }
+
+func TestPageOfAVMShowsAllItsProblems(t *testing.T) {
+	f := &fake{plain: true}
+	f.change(func(s *apipb.StatusResponse) {
+		ui.GroupNamed(s, "vWS08-DC01").LostFiles = []string{"lost.raw"}
+		s.Findings = []*apipb.FindingInfo{
+			{Promise: "failover", Code: "vm-cannot-fail-over", Subject: "vWS08-DC01", OfVm: true, Reason: "no other node has br7"},
+		}
+	})
+	c, s := serve(t, f)
+	b := browser(t, c, s, "rita")
+	const green = `#icon-well"/></svg> highly available`
+	has(t, b, s.URL+"/machine?name=vWS08-DC01", "lost.raw", "no other node has br7", "!"+green)
+	has(t, b, s.URL+"/machine?name=vWS08-SQL01", "!lost.raw", green)
+}

@@ -101,6 +101,7 @@ type machineView struct {
 	Move       *migrations.Progress
 	Load       *load.History
 	Slowness   *load.Slowness // nil if there is no answer
+	Failover   ui.PanelCell
 	LastBackup *apipb.BackupStanding
 	Replica    *apipb.ReplicaInfo // nil if the VM is not replicated
 	Why        *apipb.ExplainResponse
@@ -136,7 +137,7 @@ func machine(a ui.Request) error {
 	switch {
 	case g != nil:
 		a.Health = machineHealth(a.Page, g, v.Why)
-		a.Explain(g.Name, "machine", "stop-timeout")
+		a.Explain(g.Name, ui.VMProblems...)
 		v.Acts, a.Health.Acts = a.Health.Acts, nil // the page has its own toolbar
 		v.showDiskCopy(a)
 		v.Slowness = load.Why(a, g.Name, v.Runs())
@@ -204,11 +205,30 @@ func (v *machineView) fillOverview(a ui.Request) {
 		v.Places = slices.DeleteFunc(append([]*apipb.NodeVerdict{{Node: v.Why.Best, Why: v.Why.Why, CodedWhy: v.Why.CodedWhy}}, v.Why.Nodes...),
 			func(n *apipb.NodeVerdict) bool { return n.Node == "" || n.Node == g.Owner && v.Runs() })
 	}
+	v.Failover = failoverCell(a.Page, g)
 	v.Load = load.Of(a, "vm", g.Name)
 	v.LastBackup = vmBackupStandings(a.Server)[g.Name]
 	if i := slices.IndexFunc(a.Status.Replicas, v.isReplica); i >= 0 {
 		v.Replica = a.Status.Replicas[i]
 	}
+}
+
+// failoverCell has a green tick only if the cluster has found nothing against a failover of the VM.
+func failoverCell(p *ui.Page, g *apipb.GroupInfo) ui.PanelCell {
+	cell := ui.PanelCell{Sign: "well", Text: p.T("highly available, priority: %s", vmPriority(p, g))}
+	for _, x := range p.Status.Promises {
+		if x.Name == "failover" && (x.State == "unconfirmed" || x.State == "unused") {
+			cell.Sign = ""
+		}
+	}
+	for _, f := range p.Status.Findings {
+		if f.Promise == "failover" && f.OfVm && f.Subject == g.Name {
+			cell.Sign = "risk"
+			cell.Reason = f.CodedReason.Text(f.Reason)
+			break
+		}
+	}
+	return cell
 }
 
 // fillMenu adds the actions that are needed less often.

@@ -113,7 +113,6 @@ var Section = ui.Section{
 	Functions: template.FuncMap{
 		"systemName": func(p ui.Page, os string) string { return systemName(&p, os) },
 		"diskSize":   ui.DiskSizeText,
-		"vmPriority": func(p ui.Page, g *apipb.GroupInfo) string { return vmPriority(&p, g) },
 	},
 }
 
