@@ -55,6 +55,7 @@ type setupView struct {
 	Done         string
 	Facts        []ui.Fact
 	Servers      []*apipb.InspectedServer
+	Others       int // the number of servers that were added
 	NICs         *ui.Panel
 	Warned       string // the warnings that the user has seen
 	Report       *apipb.Report
@@ -228,6 +229,7 @@ func (q *setupRequest) inspectServers(ctx context.Context) {
 		res = &apipb.ServersInspectResponse{Servers: []*apipb.InspectedServer{{Name: q.Node, Fault: i18n.ErrorText(q.Lang, err)}}}
 	}
 	q.view.Servers = res.Servers
+	q.view.Others = len(q.state.Servers)
 }
 
 // endSetup signs the browser in as the first owner, and leads it to the first volume.

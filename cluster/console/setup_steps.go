@@ -147,7 +147,8 @@ func withoutServer(servers []string, name string) []string {
 func (q *setupRequest) removingServer(position string) setupWork {
 	return func(context.Context, func(i18n.Phrase)) (setupOutcome, error) {
 		at, err := ui.ParseNumber(position)
-		if err != nil || at < 1 || int(at) > len(q.state.Servers) {
+		isStale := q.in.Get("others") != "" && int(q.in.Number("others")) != len(q.state.Servers) // as after a double click
+		if err != nil || isStale || at < 1 || int(at) > len(q.state.Servers) {
 			return setupOutcome{}, i18n.Fault("the list of servers has changed: look at it again")
 		}
 		end := setupOutcome{Outcome: ui.Outcome{Text: i18n.Say("%s was removed.", nameOfServer(q.state.Servers[at-1]))}}
