@@ -225,3 +225,12 @@ func TestAllSessionsOfAUserAreEnded(t *testing.T) {
 	}
 	start() // a damaged file must not prevent the start
 }
+
+func TestProviderCookieDoesNotDependOnTheClockOfTheBrowser(t *testing.T) {
+	w := httptest.NewRecorder()
+	setFlowCookie(w, "flow", flowTime)
+	k, err := http.ParseSetCookie(w.Header().Get("Set-Cookie"))
+	if err != nil || k.MaxAge <= 0 || !k.Expires.IsZero() {
+		t.Errorf("the cookie is %v, with the error %v; want a lifetime and no date", k, err)
+	}
+}

@@ -29,10 +29,12 @@ type pendingFlow struct {
 	Trial bool
 }
 
-// setFlowCookie uses SameSite=Lax, because the browser returns from another site.
-func setFlowCookie(w http.ResponseWriter, value string, ends time.Time) {
+// setFlowCookie uses SameSite=Lax, because the browser returns from another site. It sets a lifetime and no date, since the clocks of
+// node and browser may differ. A negative one deletes the cookie.
+func setFlowCookie(w http.ResponseWriter, value string, lifetime time.Duration) {
 	http.SetCookie(w, &http.Cookie{
-		Name: flowCookie, Value: value, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode, Expires: ends,
+		Name: flowCookie, Value: value, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode,
+		MaxAge: int(lifetime.Seconds()),
 	})
 }
 
@@ -54,7 +56,7 @@ func (c *Console) beginFlow(w http.ResponseWriter, r *http.Request, trial bool) 
 		return
 	}
 	ends := time.Now().Add(flowTime)
-	setFlowCookie(w, seal(secret, flowPurpose, pendingFlow{flow, ends.Unix(), trial}), ends)
+	setFlowCookie(w, seal(secret, flowPurpose, pendingFlow{flow, ends.Unix(), trial}), flowTime)
 	http.Redirect(w, r, address, http.StatusSeeOther)
 }
 
@@ -67,7 +69,7 @@ func (c *Console) returnFromProvider(w http.ResponseWriter, r *http.Request) {
 		c.showSignin(w, r, signinView{}, errSlowSignin)
 		return
 	}
-	setFlowCookie(w, "", time.Unix(0, 0))
+	setFlowCookie(w, "", -time.Second)
 	if !pending.IsResponseOfIssuer(q) {
 		c.Log.Warn("the response to a sign-in does not name the provider that was asked", zap.String("directory", pending.Directory),
 			zap.String("iss", fmt.Sprintf("%.200s", q.Get("iss"))))
