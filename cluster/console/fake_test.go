@@ -61,6 +61,7 @@ type fake struct {
 	events          []*apipb.Event // replace the usual ones
 	scrambles       atomic.Bool    // the English of the status and the events is nonsense
 	refusal         error          // of VmCreate
+	restoreWarning  string
 }
 
 func (f *fake) Services() http.Handler {

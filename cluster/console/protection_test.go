@@ -137,7 +137,7 @@ func (f *fake) BackupRestore(
 	}
 	return out.Send(&apipb.BackupUpdate{
 		Done: true, Name: cmp.Or(r.Msg.NewName, p.Machine), Point: &apipb.BackupPointInfo{Machine: p.Machine, Id: p.Point, Target: p.Target},
-		Replaces: r.Msg.Replace, Disk: r.Msg.Disk, Isolated: r.Msg.Disconnected || r.Msg.Network != "",
+		Replaces: r.Msg.Replace, Disk: r.Msg.Disk, Isolated: r.Msg.Disconnected || r.Msg.Network != "", Warning: f.restoreWarning,
 	})
 }
 
@@ -272,5 +272,16 @@ func TestChangedScheduleKeepsAVMThatHasLeft(t *testing.T) {
 		if r.GetKeep() != "9d" || r.All || len(r.Machines)+len(r.Tags)+len(r.Except) > 0 {
 			t.Errorf("a change of the retention of %s has sent {%v}, want it to leave the selection of VMs alone", schedule, r)
 		}
+	}
+}
+
+func TestRestoreOfARunningVMReportsItsWarning(t *testing.T) {
+	f := &fake{plain: true, restoreWarning: "the replaced disks were not removed"}
+	c, s := serve(t, f)
+	b := browser(t, c, s, "anna")
+	form, _ := fillIn(t, b, s.URL, "restore&name=vWS08-DC01&point=p3&target=nas", "", "check")
+	hasAll(t, confirmForm(t, c, b, s.URL, form), f.restoreWarning)
+	if !slices.Contains(f.done(), "anna starts vWS08-DC01") {
+		t.Errorf("the requests are %q, want a start of the VM", f.done())
 	}
 }

@@ -299,5 +299,8 @@ func replace(ctx context.Context, api ui.Service, in ui.Input, tell func(i18n.Ph
 	if _, err := api.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: g.Name})); err != nil {
 		return ui.Outcome{}, i18n.Fault("%s was restored, but does not start: %s", g.Name, err)
 	}
+	if to.Warning != "" {
+		return restored(to), nil
+	}
 	return ui.Outcome{Text: i18n.Say("%s was restored, and was told to start.", g.Name), Made: g.Name, ShowsPage: true}, nil
 }
