@@ -70,7 +70,7 @@ func TestWizards(t *testing.T) {
 			"quorum",
 			url.Values{"mode": {"node-and-disk-majority"}, "witness": {"Cluster Disk 3"}},
 			"The nodes and a witness disk vote.",
-			"3 of 3 votes are present",
+			"node and disk majority: 3 of 3 votes are present",
 			[]string{"anna sets node-and-disk-majority Cluster Disk 3"},
 		},
 		{

@@ -56,7 +56,7 @@ var setQuorum = ui.Wizard{
 				q := res.Quorum
 				return ui.Outcome{
 					Text: i18n.Say("The quorum mode is %s: %d of %d votes are present, and %d are needed.",
-						q.GetMode(), q.GetHave(), q.GetTotal(), q.GetNeeded()),
+						a.Word(q.GetMode()), q.GetHave(), q.GetTotal(), q.GetNeeded()),
 				}
 			}),
 		}, nil
