@@ -39,7 +39,7 @@ var clusterPages = map[string][]string{
 	"/fencing":                {"1 of 2 nodes has a fence agent.", "whenever the node fails"},
 	"/maintenance":            {"42 s, at most 5 min 40 s", "exit status 100", "An update has stopped."},
 	"/what-if?node=WS08R2-S1": {"The cluster would keep quorum.", "clusterctl plan --kill WS08R2-S1"},
-	"/settings":               {"x86-64-v3", "SHA-256 9f86", "a node may be silent for 5 s"},
+	"/settings":               {"x86-64-v3", "SHA-256 9f86", "node and disk majority", "a node may be silent for 5 s"},
 	"/volume?name=Volume1":    {"612 GiB / 1 TiB", "redirected", "vWS08-SQL01"},
 	"/san":                    {"naa.6004", "Cluster Disk 1"},
 	"/group?name=Files":       {"depends on ip", "0 of 1 within 6 h"},
@@ -211,4 +211,13 @@ func TestPicturesOfTheCluster(t *testing.T) {
 // userByTag returns a user for fake.withCertificate, as whom a client without cookies is signed in.
 func userByTag(grants ...access.Grant) access.Caller {
 	return access.Caller{User: "tanja", Role: access.TagUser, Grants: access.NewGrants(grants...)}
+}
+
+func TestBannerDoesNotCountWhatCannotBeRead(t *testing.T) {
+	calls := []protoreflect.Name{"BackupStatus", "NotifyList", "FailoverList", "FenceList", "MigrationList", "TaskList"}
+	c, s := serve(t, &fake{plain: true, fails: calls})
+	b := browser(t, c, s, "anna")
+	for _, path := range []string{"/backups", "/notifications", "/failovers", "/fencing", "/migrations", "/tasks"} {
+		has(t, b, s.URL+path, `class="health is-unknown"`, "The current state cannot be read.", "the leader does not respond")
+	}
 }
