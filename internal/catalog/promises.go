@@ -73,7 +73,7 @@ var (
 		"the VM network {network} is not on every node{reason}",
 		"A VM on that network cannot start there.",
 		"Create the bridge on that node, or change the network: {action}",
-		"network list")
+		"vnet list")
 	TargetUnusable = problem("target-unusable", "backup", warning,
 		"the backup target {target} cannot be used{reason}",
 		"That node can neither back its VMs up nor restore them.",

@@ -58,6 +58,7 @@ var remedies = map[string]remedy{
 	"vm move-storage":             {wizard: "move", parameter: "name"},
 	"network plan show":           {page: "/network-plan"},
 	"network list":                {page: "/networks"},
+	"vnet list":                   {page: "/networks"},
 	"node drain":                  {wizard: "drain", parameter: "node"},
 	"node quarantine clear":       {page: "/node", parameter: "name"},
 	"node show":                   {page: "/node", parameter: "name"},
