@@ -13,6 +13,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/quota"
 	"quorate/cluster/member"
+	"quorate/internal/catalog"
+	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
 	"quorate/resources/vm/overlay"
@@ -33,12 +35,7 @@ func (c *tagChecker) checkQuota(ctx context.Context, request any) error {
 	case *apipb.VmChangeRequest:
 		return c.admitChange(ctx, r)
 	case *apipb.CheckpointCreateRequest:
-		settings, _ := c.m.SettingsIn(ctx, c.m.HomeOf(r.Name))
-		added := quota.SizeOf(settings).Disk
-		if r.Memory {
-			added += settings.MemoryMiB << 20
-		}
-		return quota.Admit(ctx, quota.Demand{Machine: r.Name, AddedDisk: added})
+		return c.admitCheckpoint(ctx, r)
 	case *apipb.CheckpointRevertRequest:
 		return c.admitRevert(ctx, r)
 	case *apipb.GroupSetRequest:
@@ -94,6 +91,26 @@ func (c *tagChecker) admitChange(ctx context.Context, r *apipb.VmChangeRequest) 
 	return quota.Admit(ctx, demand)
 }
 
+// admitCheckpoint reserves the space that the guest can fill after a checkpoint.
+func (c *tagChecker) admitCheckpoint(ctx context.Context, r *apipb.CheckpointCreateRequest) error {
+	if groupOf(c.m, r.Name) == nil {
+		return rpcerr.NotFound(catalog.NoHighlyAvailableVM.Err(r.Name))
+	}
+	settings, err := c.m.SettingsIn(ctx, c.m.HomeOf(r.Name))
+	if err != nil {
+		return refuseUnmeasured(r.Name, err)
+	}
+	added := quota.SizeOf(settings).Disk
+	if r.Memory {
+		added += settings.MemoryMiB << 20
+	}
+	return quota.Admit(ctx, quota.Demand{Machine: r.Name, AddedDisk: added})
+}
+
+func refuseUnmeasured(name string, cause error) error {
+	return rpcerr.Refused(catalog.QuotaUnchecked.Err(name, cause))
+}
+
 // admitRevert reserves the memory and the vCPUs with which a VM resumes from a checkpoint.
 func (c *tagChecker) admitRevert(ctx context.Context, r *apipb.CheckpointRevertRequest) error {
 	if r.WithoutMemory {
@@ -112,6 +129,9 @@ func (c *tagChecker) admitRevert(ctx context.Context, r *apipb.CheckpointRevertR
 	reading, cancel := context.WithTimeout(ctx, agent.SettingsRead)
 	defer cancel()
 	path := overlay.StatePath(c.m.HomeOf(r.Name), all[i].Id)
-	then, _ := agent.Awaited(reading, func() (vm.Settings, error) { return vm.StateSettings(path) })
+	then, err := agent.Awaited(reading, func() (vm.Settings, error) { return vm.StateSettings(path) })
+	if err != nil {
+		return refuseUnmeasured(r.Name, err)
+	}
 	return quota.Admit(ctx, quota.Demand{Machine: r.Name, Size: quota.Size{MemoryMiB: then.MemoryMiB, CPUs: int64(then.CPUs)}})
 }

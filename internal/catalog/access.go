@@ -202,6 +202,8 @@ var (
 		"{vm} cannot have the priority {priority:word}, because the quota of the tag {tag:q} allows at most {limit:word}: "+
 			"use `{action}`, or ask an administrator of the cluster",
 		"group set {vm:sh} --priority {limit:word}")
+	QuotaUnchecked = phrase("quota-unchecked",
+		"the quota cannot be checked without the settings of {vm} ({cause}): try again, or ask an administrator of the cluster")
 	QuotaReleaseFailed = phrase("quota-release-failed", "release reservations of quotas: {cause}")
 	QuotaExceeded      = phrase("quota-exceeded",
 		"{vm} needs {needed} more of the quota for {what} of the tag {tag:q}, which is {limit}, and {used} of that are in use: "+

@@ -2,6 +2,8 @@ package trio
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -50,6 +52,7 @@ func TestQuotas(t *testing.T) {
 	t.Parallel()
 	c := withTeams(t, newBackupBench(t))
 	everyWayToGrowIsCounted(c)
+	unknownSizeIsRefused(c)
 	priorityIsLimited(c)
 	parallelCallsShareTheRest(c)
 	if got := c.quotas(c.blue); len(got) != 1 || got[0].Tag != "blue" {
@@ -91,6 +94,13 @@ func everyWayToGrowIsCounted(c teams) {
 	c.do(c.blue, sizeChange("granted", &apipb.VmSet{MemoryMib: new(int64(64))}))
 	c.exceeds(sizeChange("web", &apipb.VmSet{MemoryMib: new(int64(128))}))
 	c.do(c.blue, &apipb.VmStopRequest{Name: "granted", Hard: true, Wait: true}, sizeChange("web", &apipb.VmSet{MemoryMib: new(int64(128))}))
+}
+
+func unknownSizeIsRefused(c teams) {
+	settings := filepath.Join(c.Cluster.dir, Volume, "web", "web.yaml")
+	c.must(nil, os.Rename(settings, settings+".away"))
+	c.exceeds(&apipb.CheckpointCreateRequest{Name: "web"})
+	c.must(nil, os.Rename(settings+".away", settings))
 }
 
 func priorityIsLimited(c teams) {
