@@ -27227,20 +27227,21 @@ func (x *EstateChoice) GetNewIdentity() bool {
 
 // EstateImport is the import of many VMs. Until it has ended, one node works on it under a task.
 type EstateImport struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
-	Items         []*EstateItem          `protobuf:"bytes,2,rep,name=items,proto3" json:"items,omitempty"`          // in their order
-	Bandwidth     uint64                 `protobuf:"varint,3,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"` // of all copies together, in bytes per second; 0: no limit
-	Start         string                 `protobuf:"bytes,4,opt,name=start,proto3" json:"start,omitempty"`          // no, after-copy or at-once
-	Overcommit    bool                   `protobuf:"varint,5,opt,name=overcommit,proto3" json:"overcommit,omitempty"`
-	By            string                 `protobuf:"bytes,6,opt,name=by,proto3" json:"by,omitempty"`
-	BegunMs       int64                  `protobuf:"varint,7,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`
-	EndedMs       int64                  `protobuf:"varint,8,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
-	Cancelled     bool                   `protobuf:"varint,9,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
-	Reason        string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"` // why it has ended early
-	CodedReason   *messagepb.Message     `protobuf:"bytes,3010,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Source         string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	Items          []*EstateItem          `protobuf:"bytes,2,rep,name=items,proto3" json:"items,omitempty"`          // in their order
+	Bandwidth      uint64                 `protobuf:"varint,3,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"` // of all copies together, in bytes per second; 0: no limit
+	Start          string                 `protobuf:"bytes,4,opt,name=start,proto3" json:"start,omitempty"`          // no, after-copy or at-once
+	Overcommit     bool                   `protobuf:"varint,5,opt,name=overcommit,proto3" json:"overcommit,omitempty"`
+	By             string                 `protobuf:"bytes,6,opt,name=by,proto3" json:"by,omitempty"`
+	BegunMs        int64                  `protobuf:"varint,7,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`
+	EndedMs        int64                  `protobuf:"varint,8,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
+	Cancelled      bool                   `protobuf:"varint,9,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
+	Reason         string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"` // why it has ended early
+	CodedReason    *messagepb.Message     `protobuf:"bytes,3010,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
+	StoredNetworks map[string]string      `protobuf:"bytes,11,rep,name=stored_networks,json=storedNetworks,proto3" json:"stored_networks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // EstateSource.networks when the import began
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *EstateImport) Reset() {
@@ -27350,6 +27351,13 @@ func (x *EstateImport) GetCodedReason() *messagepb.Message {
 	return nil
 }
 
+func (x *EstateImport) GetStoredNetworks() map[string]string {
+	if x != nil {
+		return x.StoredNetworks
+	}
+	return nil
+}
+
 // EstateItem is one VM of an EstateImport.
 type EstateItem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -27365,6 +27373,7 @@ type EstateItem struct {
 	Imported      bool                   `protobuf:"varint,10,opt,name=imported,proto3" json:"imported,omitempty"`
 	Fault         string                 `protobuf:"bytes,11,opt,name=fault,proto3" json:"fault,omitempty"` // why it is not imported, or why an imported VM has not started
 	CodedFault    *messagepb.Message     `protobuf:"bytes,3011,opt,name=coded_fault,json=codedFault,proto3" json:"coded_fault,omitempty"`
+	StoredChoice  *EstateChoice          `protobuf:"bytes,12,opt,name=stored_choice,json=storedChoice,proto3" json:"stored_choice,omitempty"` // as in EstateSource.choices when the import began
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -27479,6 +27488,13 @@ func (x *EstateItem) GetFault() string {
 func (x *EstateItem) GetCodedFault() *messagepb.Message {
 	if x != nil {
 		return x.CodedFault
+	}
+	return nil
+}
+
+func (x *EstateItem) GetStoredChoice() *EstateChoice {
+	if x != nil {
+		return x.StoredChoice
 	}
 	return nil
 }
@@ -33911,7 +33927,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04cpus\x18\x05 \x01(\x05R\x04cpus\x12\x0e\n" +
 	"\x02os\x18\x06 \x01(\tR\x02os\x12#\n" +
 	"\rdiscard_state\x18\a \x01(\bR\fdiscardState\x12!\n" +
-	"\fnew_identity\x18\b \x01(\bR\vnewIdentity\"\xe2\x02\n" +
+	"\fnew_identity\x18\b \x01(\bR\vnewIdentity\"\x84\x04\n" +
 	"\fEstateImport\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x124\n" +
 	"\x05items\x18\x02 \x03(\v2\x1e.quorate.cluster.v1.EstateItemR\x05items\x12\x1c\n" +
@@ -33926,7 +33942,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\tcancelled\x18\t \x01(\bR\tcancelled\x12\x16\n" +
 	"\x06reason\x18\n" +
 	" \x01(\tR\x06reason\x124\n" +
-	"\fcoded_reason\x18\xc2\x17 \x01(\v2\x10.quorate.MessageR\vcodedReason\"\x8c\x03\n" +
+	"\fcoded_reason\x18\xc2\x17 \x01(\v2\x10.quorate.MessageR\vcodedReason\x12]\n" +
+	"\x0fstored_networks\x18\v \x03(\v24.quorate.cluster.v1.EstateImport.StoredNetworksEntryR\x0estoredNetworks\x1aA\n" +
+	"\x13StoredNetworksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd3\x03\n" +
 	"\n" +
 	"EstateItem\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -33943,7 +33963,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	" \x01(\bR\bimported\x12\x14\n" +
 	"\x05fault\x18\v \x01(\tR\x05fault\x122\n" +
 	"\vcoded_fault\x18\xc3\x17 \x01(\v2\x10.quorate.MessageR\n" +
-	"codedFault\"Z\n" +
+	"codedFault\x12E\n" +
+	"\rstored_choice\x18\f \x01(\v2 .quorate.cluster.v1.EstateChoiceR\fstoredChoice\"Z\n" +
 	"\rEstateNetwork\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x1b\n" +
 	"\tfrom_vlan\x18\x02 \x01(\rR\bfromVlan\x12\x18\n" +
@@ -34465,7 +34486,7 @@ func file_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 26)
-var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 397)
+var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 398)
 var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(Operation)(0),                        // 0: quorate.cluster.v1.Operation
 	(TaskOutcome)(0),                      // 1: quorate.cluster.v1.TaskOutcome
@@ -34886,15 +34907,16 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	nil,                                   // 416: quorate.cluster.v1.Fill.NamesEntry
 	nil,                                   // 417: quorate.cluster.v1.EstateSource.NetworksEntry
 	nil,                                   // 418: quorate.cluster.v1.EstateSource.ChoicesEntry
-	nil,                                   // 419: quorate.cluster.v1.EstateChoose.NetworksEntry
-	nil,                                   // 420: quorate.cluster.v1.EstateChoose.ChoicesEntry
-	nil,                                   // 421: quorate.cluster.v1.ImportSource.ImagesEntry
-	nil,                                   // 422: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*netplanpb.NetworkPlan)(nil),         // 423: quorate.netplan.v1.NetworkPlan
-	(*messagepb.Message)(nil),             // 424: quorate.Message
-	(*descriptorpb.FieldOptions)(nil),     // 425: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 426: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 427: google.protobuf.MessageOptions
+	nil,                                   // 419: quorate.cluster.v1.EstateImport.StoredNetworksEntry
+	nil,                                   // 420: quorate.cluster.v1.EstateChoose.NetworksEntry
+	nil,                                   // 421: quorate.cluster.v1.EstateChoose.ChoicesEntry
+	nil,                                   // 422: quorate.cluster.v1.ImportSource.ImagesEntry
+	nil,                                   // 423: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	(*netplanpb.NetworkPlan)(nil),         // 424: quorate.netplan.v1.NetworkPlan
+	(*messagepb.Message)(nil),             // 425: quorate.Message
+	(*descriptorpb.FieldOptions)(nil),     // 426: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 427: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 428: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	58,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
@@ -34928,7 +34950,7 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	390, // 28: quorate.cluster.v1.State.user_directories:type_name -> quorate.cluster.v1.State.UserDirectoriesEntry
 	364, // 29: quorate.cluster.v1.State.quotas:type_name -> quorate.cluster.v1.Quota
 	366, // 30: quorate.cluster.v1.State.quota_reservations:type_name -> quorate.cluster.v1.QuotaReservation
-	423, // 31: quorate.cluster.v1.State.network_plan:type_name -> quorate.netplan.v1.NetworkPlan
+	424, // 31: quorate.cluster.v1.State.network_plan:type_name -> quorate.netplan.v1.NetworkPlan
 	73,  // 32: quorate.cluster.v1.State.sign_in_policy:type_name -> quorate.cluster.v1.SignInPolicy
 	391, // 33: quorate.cluster.v1.State.sessions:type_name -> quorate.cluster.v1.State.SessionsEntry
 	81,  // 34: quorate.cluster.v1.State.console_key:type_name -> quorate.cluster.v1.ConsoleKey
@@ -34942,9 +34964,9 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	110, // 42: quorate.cluster.v1.State.acknowledgements:type_name -> quorate.cluster.v1.Acknowledgement
 	393, // 43: quorate.cluster.v1.State.announced_problems:type_name -> quorate.cluster.v1.State.AnnouncedProblemsEntry
 	0,   // 44: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
-	424, // 45: quorate.cluster.v1.Task.coded_detail:type_name -> quorate.Message
+	425, // 45: quorate.cluster.v1.Task.coded_detail:type_name -> quorate.Message
 	1,   // 46: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
-	424, // 47: quorate.cluster.v1.Task.coded_reason:type_name -> quorate.Message
+	425, // 47: quorate.cluster.v1.Task.coded_reason:type_name -> quorate.Message
 	27,  // 48: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
 	32,  // 49: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
 	33,  // 50: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
@@ -34962,25 +34984,25 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	44,  // 62: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
 	394, // 63: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
 	41,  // 64: quorate.cluster.v1.BackupSchedule.verification:type_name -> quorate.cluster.v1.BackupVerification
-	424, // 65: quorate.cluster.v1.BackupCheck.coded_fault:type_name -> quorate.Message
+	425, // 65: quorate.cluster.v1.BackupCheck.coded_fault:type_name -> quorate.Message
 	46,  // 66: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
 	47,  // 67: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
 	395, // 68: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
 	396, // 69: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
 	397, // 70: quorate.cluster.v1.Backups.coded_failed:type_name -> quorate.cluster.v1.Backups.CodedFailedEntry
 	398, // 71: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
-	424, // 72: quorate.cluster.v1.BackupJob.coded_reason:type_name -> quorate.Message
+	425, // 72: quorate.cluster.v1.BackupJob.coded_reason:type_name -> quorate.Message
 	2,   // 73: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
 	48,  // 74: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
-	424, // 75: quorate.cluster.v1.BackupAttempt.coded_interrupted:type_name -> quorate.Message
-	424, // 76: quorate.cluster.v1.Peer.coded_silent:type_name -> quorate.Message
+	425, // 75: quorate.cluster.v1.BackupAttempt.coded_interrupted:type_name -> quorate.Message
+	425, // 76: quorate.cluster.v1.Peer.coded_silent:type_name -> quorate.Message
 	49,  // 77: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
 	3,   // 78: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
 	48,  // 79: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
-	424, // 80: quorate.cluster.v1.Replica.coded_fault:type_name -> quorate.Message
+	425, // 80: quorate.cluster.v1.Replica.coded_fault:type_name -> quorate.Message
 	106, // 81: quorate.cluster.v1.Replica.check:type_name -> quorate.cluster.v1.ReplicaCheck
 	3,   // 82: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
-	424, // 83: quorate.cluster.v1.FailoverRecord.coded_reason:type_name -> quorate.Message
+	425, // 83: quorate.cluster.v1.FailoverRecord.coded_reason:type_name -> quorate.Message
 	54,  // 84: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
 	56,  // 85: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
 	54,  // 86: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
@@ -35016,22 +35038,22 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	75,  // 116: quorate.cluster.v1.UserSessions.open:type_name -> quorate.cluster.v1.Session
 	75,  // 117: quorate.cluster.v1.SessionsSeen.sessions:type_name -> quorate.cluster.v1.Session
 	80,  // 118: quorate.cluster.v1.Submission.results:type_name -> quorate.cluster.v1.SubmissionResult
-	424, // 119: quorate.cluster.v1.AccountRecheck.coded_reason:type_name -> quorate.Message
+	425, // 119: quorate.cluster.v1.AccountRecheck.coded_reason:type_name -> quorate.Message
 	64,  // 120: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
 	67,  // 121: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
 	4,   // 122: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
 	61,  // 123: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
 	5,   // 124: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
-	424, // 125: quorate.cluster.v1.Update.coded_why:type_name -> quorate.Message
+	425, // 125: quorate.cluster.v1.Update.coded_why:type_name -> quorate.Message
 	11,  // 126: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
 	94,  // 127: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
 	88,  // 128: quorate.cluster.v1.Update.network:type_name -> quorate.cluster.v1.NetworkChange
 	90,  // 129: quorate.cluster.v1.Update.image:type_name -> quorate.cluster.v1.ImageChange
-	423, // 130: quorate.cluster.v1.NetworkChange.plan:type_name -> quorate.netplan.v1.NetworkPlan
-	424, // 131: quorate.cluster.v1.NetworkChange.coded_failure:type_name -> quorate.Message
+	424, // 130: quorate.cluster.v1.NetworkChange.plan:type_name -> quorate.netplan.v1.NetworkPlan
+	425, // 131: quorate.cluster.v1.NetworkChange.coded_failure:type_name -> quorate.Message
 	89,  // 132: quorate.cluster.v1.ImageChange.target:type_name -> quorate.cluster.v1.NodeImage
 	92,  // 133: quorate.cluster.v1.ImageTrial.baseline:type_name -> quorate.cluster.v1.Baseline
-	424, // 134: quorate.cluster.v1.ImageTrial.coded_lacks:type_name -> quorate.Message
+	425, // 134: quorate.cluster.v1.ImageTrial.coded_lacks:type_name -> quorate.Message
 	128, // 135: quorate.cluster.v1.Baseline.paths:type_name -> quorate.cluster.v1.SanPath
 	399, // 136: quorate.cluster.v1.Baseline.links:type_name -> quorate.cluster.v1.Baseline.LinksEntry
 	93,  // 137: quorate.cluster.v1.Baseline.vlans:type_name -> quorate.cluster.v1.BridgeVlans
@@ -35048,15 +35070,15 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	104, // 148: quorate.cluster.v1.NodeFindings.certificates:type_name -> quorate.cluster.v1.CertificateCheck
 	102, // 149: quorate.cluster.v1.NodeFindings.hardware:type_name -> quorate.cluster.v1.HardwareFinding
 	371, // 150: quorate.cluster.v1.NodeFindings.ups:type_name -> quorate.cluster.v1.UpsCheck
-	424, // 151: quorate.cluster.v1.TargetCheck.coded_fault:type_name -> quorate.Message
+	425, // 151: quorate.cluster.v1.TargetCheck.coded_fault:type_name -> quorate.Message
 	403, // 152: quorate.cluster.v1.TargetCheck.lost_points:type_name -> quorate.cluster.v1.TargetCheck.LostPointsEntry
-	424, // 153: quorate.cluster.v1.MachineCheck.coded_fault:type_name -> quorate.Message
-	424, // 154: quorate.cluster.v1.ReplicaCheck.coded_fault:type_name -> quorate.Message
+	425, // 153: quorate.cluster.v1.MachineCheck.coded_fault:type_name -> quorate.Message
+	425, // 154: quorate.cluster.v1.ReplicaCheck.coded_fault:type_name -> quorate.Message
 	101, // 155: quorate.cluster.v1.ChecksReport.found:type_name -> quorate.cluster.v1.NodeFindings
 	404, // 156: quorate.cluster.v1.ChecksReport.machines:type_name -> quorate.cluster.v1.ChecksReport.MachinesEntry
 	405, // 157: quorate.cluster.v1.ReplicaChecks.machines:type_name -> quorate.cluster.v1.ReplicaChecks.MachinesEntry
 	113, // 158: quorate.cluster.v1.ProblemsAnnounce.found:type_name -> quorate.cluster.v1.LastingProblem
-	424, // 159: quorate.cluster.v1.LastingProblem.coded_text:type_name -> quorate.Message
+	425, // 159: quorate.cluster.v1.LastingProblem.coded_text:type_name -> quorate.Message
 	116, // 160: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
 	9,   // 161: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
 	406, // 162: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
@@ -35072,9 +35094,9 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	91,  // 172: quorate.cluster.v1.Node.image_trial:type_name -> quorate.cluster.v1.ImageTrial
 	407, // 173: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
 	11,  // 174: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	424, // 175: quorate.cluster.v1.Drain.coded_waits:type_name -> quorate.Message
+	425, // 175: quorate.cluster.v1.Drain.coded_waits:type_name -> quorate.Message
 	408, // 176: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	424, // 177: quorate.cluster.v1.Setback.coded_why:type_name -> quorate.Message
+	425, // 177: quorate.cluster.v1.Setback.coded_why:type_name -> quorate.Message
 	409, // 178: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
 	134, // 179: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
 	132, // 180: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
@@ -35088,17 +35110,17 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	133, // 188: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
 	410, // 189: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
 	12,  // 190: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
-	424, // 191: quorate.cluster.v1.Fence.coded_reason:type_name -> quorate.Message
+	425, // 191: quorate.cluster.v1.Fence.coded_reason:type_name -> quorate.Message
 	135, // 192: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
 	13,  // 193: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
-	424, // 194: quorate.cluster.v1.Quorum.coded_why:type_name -> quorate.Message
+	425, // 194: quorate.cluster.v1.Quorum.coded_why:type_name -> quorate.Message
 	14,  // 195: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
 	411, // 196: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
 	139, // 197: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
 	412, // 198: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
 	142, // 199: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
 	141, // 200: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
-	424, // 201: quorate.cluster.v1.VolumeStatus.coded_reason:type_name -> quorate.Message
+	425, // 201: quorate.cluster.v1.VolumeStatus.coded_reason:type_name -> quorate.Message
 	145, // 202: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
 	144, // 203: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
 	15,  // 204: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
@@ -35108,7 +35130,7 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	177, // 208: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
 	157, // 209: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
 	170, // 210: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
-	424, // 211: quorate.cluster.v1.Group.coded_not_saved:type_name -> quorate.Message
+	425, // 211: quorate.cluster.v1.Group.coded_not_saved:type_name -> quorate.Message
 	155, // 212: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
 	154, // 213: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
 	150, // 214: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
@@ -35125,15 +35147,15 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	18,  // 225: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
 	18,  // 226: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
 	18,  // 227: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
-	424, // 228: quorate.cluster.v1.GuestHealth.coded_detail:type_name -> quorate.Message
+	425, // 228: quorate.cluster.v1.GuestHealth.coded_detail:type_name -> quorate.Message
 	18,  // 229: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
 	17,  // 230: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
 	413, // 231: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
 	151, // 232: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
 	152, // 233: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
-	424, // 234: quorate.cluster.v1.ResourceStatus.coded_detail:type_name -> quorate.Message
-	424, // 235: quorate.cluster.v1.ResourceStatus.coded_fault:type_name -> quorate.Message
-	424, // 236: quorate.cluster.v1.ResourceStatus.coded_unstopped:type_name -> quorate.Message
+	425, // 234: quorate.cluster.v1.ResourceStatus.coded_detail:type_name -> quorate.Message
+	425, // 235: quorate.cluster.v1.ResourceStatus.coded_fault:type_name -> quorate.Message
+	425, // 236: quorate.cluster.v1.ResourceStatus.coded_unstopped:type_name -> quorate.Message
 	19,  // 237: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
 	20,  // 238: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
 	147, // 239: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
@@ -35146,20 +35168,20 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	414, // 246: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
 	415, // 247: quorate.cluster.v1.Shutdown.epochs:type_name -> quorate.cluster.v1.Shutdown.EpochsEntry
 	22,  // 248: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	424, // 249: quorate.cluster.v1.SavedState.coded_fault:type_name -> quorate.Message
+	425, // 249: quorate.cluster.v1.SavedState.coded_fault:type_name -> quorate.Message
 	175, // 250: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
 	172, // 251: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
 	173, // 252: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
 	308, // 253: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
 	174, // 254: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
-	424, // 255: quorate.cluster.v1.Checkpoints.coded_failed_why:type_name -> quorate.Message
-	424, // 256: quorate.cluster.v1.Checkpoints.coded_fault:type_name -> quorate.Message
+	425, // 255: quorate.cluster.v1.Checkpoints.coded_failed_why:type_name -> quorate.Message
+	425, // 256: quorate.cluster.v1.Checkpoints.coded_fault:type_name -> quorate.Message
 	323, // 257: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
 	170, // 258: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
 	23,  // 259: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
-	424, // 260: quorate.cluster.v1.StorageMove.coded_reason:type_name -> quorate.Message
+	425, // 260: quorate.cluster.v1.StorageMove.coded_reason:type_name -> quorate.Message
 	16,  // 261: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
-	424, // 262: quorate.cluster.v1.GroupStatus.coded_detail:type_name -> quorate.Message
+	425, // 262: quorate.cluster.v1.GroupStatus.coded_detail:type_name -> quorate.Message
 	177, // 263: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
 	153, // 264: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
 	179, // 265: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
@@ -35168,10 +35190,10 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	177, // 268: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
 	116, // 269: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
 	182, // 270: quorate.cluster.v1.RecordSettings.syslog:type_name -> quorate.cluster.v1.Syslog
-	424, // 271: quorate.cluster.v1.Event.coded_text:type_name -> quorate.Message
+	425, // 271: quorate.cluster.v1.Event.coded_text:type_name -> quorate.Message
 	186, // 272: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
 	25,  // 273: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
-	424, // 274: quorate.cluster.v1.Result.coded_message:type_name -> quorate.Message
+	425, // 274: quorate.cluster.v1.Result.coded_message:type_name -> quorate.Message
 	236, // 275: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
 	240, // 276: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
 	241, // 277: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
@@ -35374,8 +35396,8 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	347, // 474: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
 	266, // 475: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
 	0,   // 476: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
-	424, // 477: quorate.cluster.v1.TaskBegin.coded_detail:type_name -> quorate.Message
-	424, // 478: quorate.cluster.v1.TaskEnd.coded_reason:type_name -> quorate.Message
+	425, // 477: quorate.cluster.v1.TaskBegin.coded_detail:type_name -> quorate.Message
+	425, // 478: quorate.cluster.v1.TaskEnd.coded_reason:type_name -> quorate.Message
 	193, // 479: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
 	30,  // 480: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
 	33,  // 481: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
@@ -35383,67 +35405,67 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	38,  // 483: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
 	40,  // 484: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
 	48,  // 485: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	424, // 486: quorate.cluster.v1.BackupEnd.coded_reason:type_name -> quorate.Message
+	425, // 486: quorate.cluster.v1.BackupEnd.coded_reason:type_name -> quorate.Message
 	42,  // 487: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
 	43,  // 488: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
-	424, // 489: quorate.cluster.v1.BackupReport.coded_summary:type_name -> quorate.Message
+	425, // 489: quorate.cluster.v1.BackupReport.coded_summary:type_name -> quorate.Message
 	48,  // 490: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
 	50,  // 491: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
 	49,  // 492: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
 	53,  // 493: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	424, // 494: quorate.cluster.v1.PeerHeard.coded_silent:type_name -> quorate.Message
+	425, // 494: quorate.cluster.v1.PeerHeard.coded_silent:type_name -> quorate.Message
 	53,  // 495: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
 	48,  // 496: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	424, // 497: quorate.cluster.v1.ReplicaReceive.coded_fault:type_name -> quorate.Message
-	424, // 498: quorate.cluster.v1.ReplicaLeave.coded_cancel:type_name -> quorate.Message
+	425, // 497: quorate.cluster.v1.ReplicaReceive.coded_fault:type_name -> quorate.Message
+	425, // 498: quorate.cluster.v1.ReplicaLeave.coded_cancel:type_name -> quorate.Message
 	52,  // 499: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
 	86,  // 500: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
 	119, // 501: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	424, // 502: quorate.cluster.v1.NodeDown.coded_reason:type_name -> quorate.Message
+	425, // 502: quorate.cluster.v1.NodeDown.coded_reason:type_name -> quorate.Message
 	135, // 503: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
 	120, // 504: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	424, // 505: quorate.cluster.v1.PowerCut.coded_reason:type_name -> quorate.Message
-	424, // 506: quorate.cluster.v1.PowerFailed.coded_why:type_name -> quorate.Message
+	425, // 505: quorate.cluster.v1.PowerCut.coded_reason:type_name -> quorate.Message
+	425, // 506: quorate.cluster.v1.PowerFailed.coded_why:type_name -> quorate.Message
 	126, // 507: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
 	125, // 508: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
 	138, // 509: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
 	139, // 510: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
 	13,  // 511: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	424, // 512: quorate.cluster.v1.QuorumSet.coded_why:type_name -> quorate.Message
-	424, // 513: quorate.cluster.v1.VolumeAssign.coded_reason:type_name -> quorate.Message
+	425, // 512: quorate.cluster.v1.QuorumSet.coded_why:type_name -> quorate.Message
+	425, // 513: quorate.cluster.v1.VolumeAssign.coded_reason:type_name -> quorate.Message
 	143, // 514: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
 	141, // 515: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
-	424, // 516: quorate.cluster.v1.VolumeMove.coded_reason:type_name -> quorate.Message
+	425, // 516: quorate.cluster.v1.VolumeMove.coded_reason:type_name -> quorate.Message
 	146, // 517: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
 	171, // 518: quorate.cluster.v1.GroupAdd.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
 	155, // 519: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
 	150, // 520: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
 	148, // 521: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
 	17,  // 522: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	424, // 523: quorate.cluster.v1.GroupAnswer.coded_why:type_name -> quorate.Message
+	425, // 523: quorate.cluster.v1.GroupAnswer.coded_why:type_name -> quorate.Message
 	156, // 524: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
 	98,  // 525: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
 	95,  // 526: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
 	87,  // 527: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
 	6,   // 528: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
 	6,   // 529: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	424, // 530: quorate.cluster.v1.UpdateEnd.coded_why:type_name -> quorate.Message
+	425, // 530: quorate.cluster.v1.UpdateEnd.coded_why:type_name -> quorate.Message
 	92,  // 531: quorate.cluster.v1.UpdateBegun.baseline:type_name -> quorate.cluster.v1.Baseline
-	424, // 532: quorate.cluster.v1.UpdateProved.coded_lacks:type_name -> quorate.Message
-	423, // 533: quorate.cluster.v1.NetworkPlanSet.plan:type_name -> quorate.netplan.v1.NetworkPlan
-	424, // 534: quorate.cluster.v1.UpdateRan.coded_fault:type_name -> quorate.Message
+	425, // 532: quorate.cluster.v1.UpdateProved.coded_lacks:type_name -> quorate.Message
+	424, // 533: quorate.cluster.v1.NetworkPlanSet.plan:type_name -> quorate.netplan.v1.NetworkPlan
+	425, // 534: quorate.cluster.v1.UpdateRan.coded_fault:type_name -> quorate.Message
 	99,  // 535: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
 	15,  // 536: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
 	179, // 537: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	424, // 538: quorate.cluster.v1.GroupAssign.coded_reason:type_name -> quorate.Message
+	425, // 538: quorate.cluster.v1.GroupAssign.coded_reason:type_name -> quorate.Message
 	178, // 539: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
 	175, // 540: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	424, // 541: quorate.cluster.v1.GroupSaveEnd.coded_reason:type_name -> quorate.Message
+	425, // 541: quorate.cluster.v1.GroupSaveEnd.coded_reason:type_name -> quorate.Message
 	304, // 542: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
 	305, // 543: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
 	173, // 544: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
 	170, // 545: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	424, // 546: quorate.cluster.v1.CheckpointsEnd.coded_fault:type_name -> quorate.Message
+	425, // 546: quorate.cluster.v1.CheckpointsEnd.coded_fault:type_name -> quorate.Message
 	171, // 547: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
 	309, // 548: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
 	416, // 549: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
@@ -35452,77 +35474,79 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	417, // 552: quorate.cluster.v1.EstateSource.networks:type_name -> quorate.cluster.v1.EstateSource.NetworksEntry
 	418, // 553: quorate.cluster.v1.EstateSource.choices:type_name -> quorate.cluster.v1.EstateSource.ChoicesEntry
 	314, // 554: quorate.cluster.v1.EstateImport.items:type_name -> quorate.cluster.v1.EstateItem
-	424, // 555: quorate.cluster.v1.EstateImport.coded_reason:type_name -> quorate.Message
-	312, // 556: quorate.cluster.v1.EstateItem.choice:type_name -> quorate.cluster.v1.EstateChoice
-	315, // 557: quorate.cluster.v1.EstateItem.networks:type_name -> quorate.cluster.v1.EstateNetwork
-	424, // 558: quorate.cluster.v1.EstateItem.coded_fault:type_name -> quorate.Message
-	311, // 559: quorate.cluster.v1.EstateSourceSet.access:type_name -> quorate.cluster.v1.EstateAccess
-	419, // 560: quorate.cluster.v1.EstateChoose.networks:type_name -> quorate.cluster.v1.EstateChoose.NetworksEntry
-	420, // 561: quorate.cluster.v1.EstateChoose.choices:type_name -> quorate.cluster.v1.EstateChoose.ChoicesEntry
-	424, // 562: quorate.cluster.v1.EstateStep.coded_fault:type_name -> quorate.Message
-	424, // 563: quorate.cluster.v1.EstateEnd.coded_reason:type_name -> quorate.Message
-	421, // 564: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
-	424, // 565: quorate.cluster.v1.FillProgress.coded_fault:type_name -> quorate.Message
-	323, // 566: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
-	424, // 567: quorate.cluster.v1.GroupMove.coded_reason:type_name -> quorate.Message
-	116, // 568: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	424, // 569: quorate.cluster.v1.MigrationStart.coded_balance:type_name -> quorate.Message
-	115, // 570: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	424, // 571: quorate.cluster.v1.StorageMoveFail.coded_reason:type_name -> quorate.Message
-	424, // 572: quorate.cluster.v1.MigrationEnd.coded_reason:type_name -> quorate.Message
-	424, // 573: quorate.cluster.v1.MigrationCancel.coded_reason:type_name -> quorate.Message
-	424, // 574: quorate.cluster.v1.Note.coded_text:type_name -> quorate.Message
-	9,   // 575: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	341, // 576: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	124, // 577: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	422, // 578: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	346, // 579: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 580: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	424, // 581: quorate.cluster.v1.DrainWaits.coded_why:type_name -> quorate.Message
-	424, // 582: quorate.cluster.v1.NodeHeld.coded_reason:type_name -> quorate.Message
-	361, // 583: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	19,  // 584: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
-	373, // 585: quorate.cluster.v1.ConsoleCertificate.acme:type_name -> quorate.cluster.v1.AcmeAccount
-	372, // 586: quorate.cluster.v1.ConsoleCertificateSet.certificate:type_name -> quorate.cluster.v1.ConsoleCertificate
-	119, // 587: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	138, // 588: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	140, // 589: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	146, // 590: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	117, // 591: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	118, // 592: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	156, // 593: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	30,  // 594: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	49,  // 595: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	52,  // 596: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	38,  // 597: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	40,  // 598: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	28,  // 599: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	62,  // 600: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
-	64,  // 601: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
-	76,  // 602: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
-	310, // 603: quorate.cluster.v1.State.EstateSourcesEntry.value:type_name -> quorate.cluster.v1.EstateSource
-	48,  // 604: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	424, // 605: quorate.cluster.v1.Backups.CodedFailedEntry.value:type_name -> quorate.Message
-	42,  // 606: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
-	105, // 607: quorate.cluster.v1.ChecksReport.MachinesEntry.value:type_name -> quorate.cluster.v1.MachineCheck
-	106, // 608: quorate.cluster.v1.ReplicaChecks.MachinesEntry.value:type_name -> quorate.cluster.v1.ReplicaCheck
-	122, // 609: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	122, // 610: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	143, // 611: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	312, // 612: quorate.cluster.v1.EstateSource.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
-	312, // 613: quorate.cluster.v1.EstateChoose.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
-	322, // 614: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
-	425, // 615: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	425, // 616: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	425, // 617: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	426, // 618: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	426, // 619: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	427, // 620: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	621, // [621:621] is the sub-list for method output_type
-	621, // [621:621] is the sub-list for method input_type
-	621, // [621:621] is the sub-list for extension type_name
-	615, // [615:621] is the sub-list for extension extendee
-	0,   // [0:615] is the sub-list for field type_name
+	425, // 555: quorate.cluster.v1.EstateImport.coded_reason:type_name -> quorate.Message
+	419, // 556: quorate.cluster.v1.EstateImport.stored_networks:type_name -> quorate.cluster.v1.EstateImport.StoredNetworksEntry
+	312, // 557: quorate.cluster.v1.EstateItem.choice:type_name -> quorate.cluster.v1.EstateChoice
+	315, // 558: quorate.cluster.v1.EstateItem.networks:type_name -> quorate.cluster.v1.EstateNetwork
+	425, // 559: quorate.cluster.v1.EstateItem.coded_fault:type_name -> quorate.Message
+	312, // 560: quorate.cluster.v1.EstateItem.stored_choice:type_name -> quorate.cluster.v1.EstateChoice
+	311, // 561: quorate.cluster.v1.EstateSourceSet.access:type_name -> quorate.cluster.v1.EstateAccess
+	420, // 562: quorate.cluster.v1.EstateChoose.networks:type_name -> quorate.cluster.v1.EstateChoose.NetworksEntry
+	421, // 563: quorate.cluster.v1.EstateChoose.choices:type_name -> quorate.cluster.v1.EstateChoose.ChoicesEntry
+	425, // 564: quorate.cluster.v1.EstateStep.coded_fault:type_name -> quorate.Message
+	425, // 565: quorate.cluster.v1.EstateEnd.coded_reason:type_name -> quorate.Message
+	422, // 566: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
+	425, // 567: quorate.cluster.v1.FillProgress.coded_fault:type_name -> quorate.Message
+	323, // 568: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
+	425, // 569: quorate.cluster.v1.GroupMove.coded_reason:type_name -> quorate.Message
+	116, // 570: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	425, // 571: quorate.cluster.v1.MigrationStart.coded_balance:type_name -> quorate.Message
+	115, // 572: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	425, // 573: quorate.cluster.v1.StorageMoveFail.coded_reason:type_name -> quorate.Message
+	425, // 574: quorate.cluster.v1.MigrationEnd.coded_reason:type_name -> quorate.Message
+	425, // 575: quorate.cluster.v1.MigrationCancel.coded_reason:type_name -> quorate.Message
+	425, // 576: quorate.cluster.v1.Note.coded_text:type_name -> quorate.Message
+	9,   // 577: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	341, // 578: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	124, // 579: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	423, // 580: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	346, // 581: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 582: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	425, // 583: quorate.cluster.v1.DrainWaits.coded_why:type_name -> quorate.Message
+	425, // 584: quorate.cluster.v1.NodeHeld.coded_reason:type_name -> quorate.Message
+	361, // 585: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	19,  // 586: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
+	373, // 587: quorate.cluster.v1.ConsoleCertificate.acme:type_name -> quorate.cluster.v1.AcmeAccount
+	372, // 588: quorate.cluster.v1.ConsoleCertificateSet.certificate:type_name -> quorate.cluster.v1.ConsoleCertificate
+	119, // 589: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	138, // 590: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	140, // 591: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	146, // 592: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	117, // 593: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	118, // 594: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	156, // 595: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	30,  // 596: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	49,  // 597: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	52,  // 598: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	38,  // 599: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	40,  // 600: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	28,  // 601: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	62,  // 602: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
+	64,  // 603: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
+	76,  // 604: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
+	310, // 605: quorate.cluster.v1.State.EstateSourcesEntry.value:type_name -> quorate.cluster.v1.EstateSource
+	48,  // 606: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	425, // 607: quorate.cluster.v1.Backups.CodedFailedEntry.value:type_name -> quorate.Message
+	42,  // 608: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
+	105, // 609: quorate.cluster.v1.ChecksReport.MachinesEntry.value:type_name -> quorate.cluster.v1.MachineCheck
+	106, // 610: quorate.cluster.v1.ReplicaChecks.MachinesEntry.value:type_name -> quorate.cluster.v1.ReplicaCheck
+	122, // 611: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	122, // 612: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	143, // 613: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	312, // 614: quorate.cluster.v1.EstateSource.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
+	312, // 615: quorate.cluster.v1.EstateChoose.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
+	322, // 616: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
+	426, // 617: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	426, // 618: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	426, // 619: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	427, // 620: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	427, // 621: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	428, // 622: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	623, // [623:623] is the sub-list for method output_type
+	623, // [623:623] is the sub-list for method input_type
+	623, // [623:623] is the sub-list for extension type_name
+	617, // [617:623] is the sub-list for extension extendee
+	0,   // [0:617] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
@@ -35756,7 +35780,7 @@ func file_cluster_clusterpb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_clusterpb_cluster_proto_rawDesc), len(file_cluster_clusterpb_cluster_proto_rawDesc)),
 			NumEnums:      26,
-			NumMessages:   397,
+			NumMessages:   398,
 			NumExtensions: 6,
 			NumServices:   0,
 		},

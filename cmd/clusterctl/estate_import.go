@@ -257,7 +257,7 @@ type cmdEstateResume struct {
 func (c *cmdEstateResume) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "resume", Short: "Continue an import that has failed or was cancelled", Args: cobra.NoArgs,
-		Long:    "Imports the VMs that the latest import has left, with the same plan.",
+		Long:    "Imports the VMs that the latest import has left, with its plan and the decisions made since.",
 		Example: "  clusterctl estate resume",
 		RunE: c.app.long(func(ctx context.Context, cl *client.Client, _ []string) error {
 			res, err := cl.Estates.EstateResume(ctx, connect.NewRequest(&apipb.EstateEmpty{}))

@@ -24,6 +24,7 @@ const (
 // forecast adds the items to an import, and says what it takes and what prevents it. The VMs have been judged.
 func (s *situation) forecast(run *pb.EstateImport, selected []*candidate) *apipb.EstateForecast {
 	res := &apipb.EstateForecast{ReadRate: s.reading.rate}
+	run.StoredNetworks = s.source.Networks
 	var obstacles []message.Text
 	var coming []*candidate
 	for _, c := range selected {
@@ -78,6 +79,7 @@ func (s *situation) itemFor(c *candidate, start string) *pb.EstateItem {
 	c.choice.Name = c.name()
 	item := &pb.EstateItem{
 		Id: c.ID(), Path: c.Path, Member: c.Member, Choice: c.choice, Bytes: c.Bytes, RunsEarly: start == startAtOnce && !c.Packed,
+		StoredChoice: s.source.Choices[c.ID()],
 	}
 	if earlier := s.unfinished[item.Id]; earlier != nil {
 		item.Uuid = earlier.Uuid

@@ -70,8 +70,16 @@ func (s *situation) selectVMs(plan *apipb.EstatePlan) (selected []*candidate, _ 
 	return selected, nil
 }
 
+func parseStart(typed string) (string, error) {
+	words := []string{startNever, startAfterCopy, startAtOnce}
+	if _, isNow := choice.Among(typed, []string{"now"}); isNow { // by its spelling, the nearest word is the opposite
+		return "", catalog.DidYouMean.Err(catalog.NotOneOfTheWords.Err(typed, message.ListOf(words, ", ")), startAtOnce)
+	}
+	return choice.Of(cmp.Or(typed, startNever), words)
+}
+
 func (h Handlers) check(ctx context.Context, m *member.Member, plan *apipb.EstatePlan) (*pb.EstateImport, *apipb.EstateForecast, error) {
-	start, err := choice.Of(cmp.Or(plan.Start, startNever), []string{startNever, startAfterCopy, startAtOnce})
+	start, err := parseStart(plan.Start)
 	if err != nil {
 		return nil, nil, rpcerr.Invalid(catalog.WithCause.Err("start", err))
 	}
@@ -120,7 +128,8 @@ func (h Handlers) EstateResume(
 	ctx context.Context, _ *connect.Request[apipb.EstateEmpty],
 ) (*connect.Response[apipb.EstateForecast], error) {
 	return respond(ctx, h, func(m *member.Member) (*apipb.EstateForecast, error) {
-		plan := restOf(m.DB.Clone().EstateImport)
+		state := m.DB.Clone()
+		plan := restOf(state.EstateImport, state.EstateSources[state.EstateImport.GetSource()])
 		if len(plan.Vms) == 0 {
 			return nil, rpcerr.Refused(catalog.NothingToResume.Err())
 		}
@@ -129,20 +138,34 @@ func (h Handlers) EstateResume(
 	})
 }
 
-// restOf returns the plan for the VMs that an import has not imported. run may be nil.
-func restOf(run *pb.EstateImport) *apipb.EstatePlan {
+// restOf returns the plan for the VMs that an import has not imported. It leaves out what was decided again since the import began,
+// so that the stored decisions apply there. run and source may be nil.
+func restOf(run *pb.EstateImport, source *pb.EstateSource) *apipb.EstatePlan {
 	plan := &apipb.EstatePlan{Source: run.GetSource(), Bandwidth: run.GetBandwidth(), Start: run.GetStart(), Overcommit: run.GetOvercommit()}
 	for _, item := range run.GetItems() {
 		if item.Imported {
 			continue
 		}
-		plan.Vms = append(plan.Vms, shownChoice(item.Id, item.Choice))
+		plan.Vms = append(plan.Vms, shownChoice(item.Id, unrevisedChoice(item, source.GetChoices()[item.Id])))
 		for _, n := range item.Networks {
 			label := networkLabel(appliance.Card{Network: n.From, VLAN: int(n.FromVlan)})
-			plan.Networks = append(plan.Networks, &apipb.EstateNetwork{From: label, Network: n.Network})
+			if source.GetNetworks()[label] == run.StoredNetworks[label] {
+				plan.Networks = append(plan.Networks, &apipb.EstateNetwork{From: label, Network: n.Network})
+			}
 		}
 	}
 	return plan
+}
+
+// unrevisedChoice returns an item's choice without the fields in which the stored one has changed.
+func unrevisedChoice(item *pb.EstateItem, stored *pb.EstateChoice) *pb.EstateChoice {
+	kept := &pb.EstateChoice{}
+	for field, value := range item.Choice.ProtoReflect().Range {
+		if stored.ProtoReflect().Get(field).Equal(item.StoredChoice.ProtoReflect().Get(field)) {
+			kept.ProtoReflect().Set(field, value)
+		}
+	}
+	return kept
 }
 
 // EstateCancel implements the service.
