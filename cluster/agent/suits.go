@@ -25,6 +25,7 @@ import (
 	"quorate/internal/message"
 	"quorate/migration"
 	"quorate/resources/vm"
+	"quorate/resources/vm/hostfile"
 )
 
 // FactsTimeout is the timeout for fetching a node's migration facts.
@@ -141,22 +142,7 @@ func sizeOf(path string) (int64, error) {
 
 // Awaited runs a function that may hang on a file system, and returns early when ctx ends.
 func Awaited[T any](ctx context.Context, do func() (T, error)) (T, error) {
-	type answer struct {
-		value T
-		err   error
-	}
-	got := make(chan answer, 1)
-	go func() {
-		v, err := do()
-		got <- answer{v, err}
-	}()
-	select {
-	case a := <-got:
-		return a.value, a.err
-	case <-ctx.Done():
-		var none T
-		return none, catalog.FileSystemSilent.Err(ctx.Err())
-	}
+	return hostfile.AwaitOr(ctx, do, nil, func() error { return catalog.FileSystemSilent.Err(ctx.Err()) })
 }
 
 // factsOf converts a node's response into the type that package migration uses.

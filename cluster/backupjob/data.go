@@ -16,6 +16,7 @@ import (
 	"quorate/protection/capture"
 	"quorate/protection/store"
 	"quorate/resources/vm"
+	"quorate/resources/vm/hostfile"
 )
 
 // fileTimeout limits reading a VM's settings and opening its disks.
@@ -44,7 +45,7 @@ func (s Server) Locate(ctx context.Context, job Job) (uuid, directory string, er
 	reading, cancel := context.WithTimeout(ctx, fileTimeout)
 	defer cancel()
 	folder := s.Home(job.Machine)
-	settings, err := runCancellable(reading, func() (vm.Settings, error) { return vm.Load(folder) }, nil)
+	settings, err := awaitVolume(reading, func() (vm.Settings, error) { return vm.Load(folder) }, nil)
 	if err != nil {
 		return "", "", err
 	}
@@ -128,7 +129,7 @@ func running(mc *vm.Machine, job Job, files vmFiles) protection.Source {
 			return nil, err
 		}
 		o := capture.Options{Series: series, Files: func(ctx context.Context) (map[string][]byte, error) {
-			return runCancellable(ctx, func() (map[string][]byte, error) { return vm.WithTPMState(mc.Folder(), maps.Clone(small)) }, nil)
+			return awaitVolume(ctx, func() (map[string][]byte, error) { return vm.WithTPMState(mc.Folder(), maps.Clone(small)) }, nil)
 		}}
 		o.NoFreeze = !files.settings.FreezesForBackup()
 		if job.Peer != nil {
@@ -162,7 +163,7 @@ func (s Server) openFiles(ctx context.Context, job Job) (vmFiles, error) {
 	ctx, cancel := context.WithTimeout(ctx, fileTimeout)
 	defer cancel()
 	folder := s.Home(job.Machine)
-	return runCancellable(ctx, func() (o vmFiles, err error) {
+	return awaitVolume(ctx, func() (o vmFiles, err error) {
 		if o.settings, o.small, err = s.Host.PointFiles(folder); err != nil || !job.Off {
 			return o, err
 		}
@@ -195,31 +196,9 @@ func offDisk(name string, files []*os.File, formats []string) capture.OffDisk {
 	return d
 }
 
-// runCancellable runs do, which may block on a hung volume, and returns early if ctx is cancelled. A result that
-// arrives afterwards is passed to late.
-func runCancellable[T any](ctx context.Context, do func() (T, error), late func(T)) (T, error) {
-	type answer struct {
-		value T
-		err   error
-	}
-	got := make(chan answer)
-	go func() {
-		v, err := do()
-		select {
-		case got <- answer{v, err}:
-		case <-ctx.Done():
-			if late != nil {
-				late(v)
-			}
-		}
-	}()
-	select {
-	case a := <-got:
-		return a.value, a.err
-	case <-ctx.Done():
-		var none T
-		return none, catalog.VMVolumeSilent.Err(ctx.Err())
-	}
+// awaitVolume is hostfile.Await for a function that reads the VM's volume.
+func awaitVolume[T any](ctx context.Context, do func() (T, error), release func(T)) (T, error) {
+	return hostfile.AwaitOr(ctx, do, release, func() error { return catalog.VMVolumeSilent.Err(ctx.Err()) })
 }
 
 // Clean implements Data. A scratch file left in the directory of a stopped VM is harmless, and its next

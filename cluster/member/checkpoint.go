@@ -18,6 +18,7 @@ import (
 	"quorate/internal/rpcerr"
 	"quorate/resources"
 	"quorate/resources/vm"
+	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/overlay"
 )
 
@@ -28,14 +29,9 @@ const checkpointFolderTimeout = 3 * time.Second
 func inFolder(ctx context.Context, read func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, checkpointFolderTimeout)
 	defer cancel()
-	done := make(chan error, 1)
-	go func() { done <- read(ctx) }()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return connect.NewError(connect.CodeUnavailable, catalog.VMVolumeSilentHere.Err())
-	}
+	silent := func() error { return connect.NewError(connect.CodeUnavailable, catalog.VMVolumeSilentHere.Err()) }
+	_, err := hostfile.AwaitOr(ctx, func() (struct{}, error) { return struct{}{}, read(ctx) }, nil, silent)
+	return err
 }
 
 // withCheckpoints returns a copy of a VM's group, after the database has adopted the checkpoints in its

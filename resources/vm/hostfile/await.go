@@ -4,7 +4,12 @@ import "context"
 
 // Await returns the result of do, or the cause of ctx if that ends first. If do succeeds after that, its value is passed to release,
 // which may be nil.
-func Await[T any](ctx context.Context, do func() (T, error), release func(T)) (zero T, _ error) {
+func Await[T any](ctx context.Context, do func() (T, error), release func(T)) (T, error) {
+	return AwaitOr(ctx, do, release, func() error { return context.Cause(ctx) })
+}
+
+// AwaitOr is like Await, but returns the error of abandoned if ctx ends first.
+func AwaitOr[T any](ctx context.Context, do func() (T, error), release func(T), abandoned func() error) (zero T, _ error) {
 	type result struct {
 		value T
 		err   error
@@ -24,6 +29,6 @@ func Await[T any](ctx context.Context, do func() (T, error), release func(T)) (z
 	case r := <-done:
 		return r.value, r.err
 	case <-ctx.Done():
-		return zero, context.Cause(ctx)
+		return zero, abandoned()
 	}
 }
