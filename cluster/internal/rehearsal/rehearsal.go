@@ -41,11 +41,12 @@ type Node struct {
 // Run removes what an earlier clusterd has left, and old reports. It returns when the membership and its rehearsals have ended.
 func (n *Node) Run(m *member.Member) {
 	n.sweepOnce(m)
+	n.prune(m, 0)
 	for m.Ctx.Err() == nil {
-		n.prune(m)
 		select {
 		case <-m.Ctx.Done():
 		case <-time.After(time.Hour):
+			n.prune(m, time.Hour)
 		}
 	}
 	n.mu.Lock()
@@ -64,8 +65,8 @@ func (n *Node) sweepOnce(m *member.Member) {
 	})
 }
 
-func (n *Node) prune(m *member.Member) {
-	if err := storeOf(m).prune(time.Now(), func(id uint64) bool { return n.find(id) != nil }); err != nil {
+func (n *Node) prune(m *member.Member, passed time.Duration) {
+	if err := storeOf(m).prune(passed, func(id uint64) bool { return n.find(id) != nil }); err != nil {
 		m.Log.Warn("cannot remove old reports of rehearsals", zap.Error(err))
 	}
 }
@@ -119,7 +120,7 @@ func (n *Node) Start(ctx context.Context, m *member.Member, request *apipb.Rehea
 		if err := r.store.create(r.snapshot()); err != nil {
 			return err
 		}
-		defer n.prune(m)
+		defer n.prune(m, 0)
 		id = r.id
 		begun <- nil
 		return r.execute(ctx)

@@ -86,7 +86,7 @@ func TestReportsAreBounded(t *testing.T) {
 	}
 	expect := func(after time.Duration, want int) {
 		t.Helper()
-		err := s.prune(time.Now().Add(after), func(id uint64) bool { return id == 1 })
+		err := s.prune(after, func(id uint64) bool { return id == 1 })
 		if ids := s.ids(); err != nil || len(ids) != want || ids[0] != 1 {
 			t.Errorf("the reports are %v (%v), want %d with the active one", ids, err, want)
 		}
@@ -98,6 +98,19 @@ func TestReportsAreBounded(t *testing.T) {
 	write(1000, keptBytes-2)
 	expect(0, 4)
 	expect(keptFor+time.Hour, 1)
+}
+
+func TestReportsAgeWithoutDates(t *testing.T) {
+	s := store(t.TempDir())
+	wrongDate := time.Now().AddDate(-20, 0, 0)
+	if err := errors.Join(s.create(&apipb.Rehearsal{Id: 1}), os.Chtimes(s.reportFile(1), wrongDate, wrongDate)); err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []bool{true, true, false} {
+		if err := s.prune(keptFor/2, func(uint64) bool { return false }); err != nil || s.has(1) != want {
+			t.Errorf("after %d halves of its time the report is kept: %v (%v), want %v", i+1, s.has(1), err, want)
+		}
+	}
 }
 
 func TestNoisyScreenIsShrunk(t *testing.T) {

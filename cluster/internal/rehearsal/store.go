@@ -38,6 +38,7 @@ func storeOf(m *member.Member) store {
 
 func (s store) dir(id uint64) string        { return filepath.Join(string(s), strconv.FormatUint(id, 10)) }
 func (s store) reportFile(id uint64) string { return filepath.Join(s.dir(id), "report") }
+func (s store) ageFile(id uint64) string    { return filepath.Join(s.dir(id), "age") }
 
 func (s store) screenshotFile(id uint64, number int32) string {
 	return filepath.Join(s.dir(id), fmt.Sprint(number, ".png"))
@@ -106,32 +107,38 @@ func (s store) loadScreenshot(id uint64, number int32) ([]byte, error) {
 
 func (s store) remove(id uint64) error { return os.RemoveAll(s.dir(id)) }
 
-// prune removes the reports that are too old, and the oldest ones beyond the limits.
-func (s store) prune(now time.Time, isActive func(id uint64) bool) (err error) {
+// prune makes the reports older by the time that has passed. It removes those that are too old, and the oldest ones beyond the limits.
+// It uses no dates, because a wall clock may be wrong by years.
+func (s store) prune(passed time.Duration, isActive func(id uint64) bool) (err error) {
 	count, total := 0, int64(0)
 	for _, id := range slices.Backward(s.ids()) {
-		size, modified := s.usage(id)
 		count++
-		total += size
-		if (count > keptReports || total > keptBytes || now.Sub(modified) > keptFor) && !isActive(id) {
+		total += s.size(id)
+		age := s.age(id) + passed
+		switch {
+		case isActive(id):
+		case count > keptReports || total > keptBytes || age > keptFor:
 			err = errors.Join(err, s.remove(id))
+		case passed > 0:
+			err = errors.Join(err, durable.Write(s.ageFile(id), []byte(age.String()), 0o600))
 		}
 	}
 	return err
 }
 
-// usage returns the size of a report, and the time of its last change.
-func (s store) usage(id uint64) (size int64, modified time.Time) {
+// age returns for how long clusterd has run since the end of a rehearsal, or 0 if that is not known.
+func (s store) age(id uint64) time.Duration {
+	text, _ := os.ReadFile(s.ageFile(id)) // a new report has no such file
+	age, _ := time.ParseDuration(string(text))
+	return age
+}
+
+func (s store) size(id uint64) (bytes int64) {
 	entries, _ := os.ReadDir(s.dir(id)) // it may have been removed meanwhile
 	for _, e := range entries {
-		info, err := e.Info()
-		if err != nil {
-			continue
-		}
-		size += info.Size()
-		if info.ModTime().After(modified) {
-			modified = info.ModTime()
+		if info, err := e.Info(); err == nil {
+			bytes += info.Size()
 		}
 	}
-	return size, modified
+	return bytes
 }
