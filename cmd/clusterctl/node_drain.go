@@ -252,8 +252,9 @@ func (c *cmdNodeDrain) fetchNode(ctx context.Context, cl *client.Client, name st
 	if err != nil {
 		return nil, err
 	}
+	meant := meantNode(res.Msg, name)
 	for _, n := range res.Msg.Nodes {
-		if n.Name == name {
+		if n.Name == meant {
 			return n, nil
 		}
 	}

@@ -52,8 +52,8 @@ func (c *cmdServerStop) run(ctx context.Context, cl *client.Client, args []strin
 		return err
 	}
 	began, begun := c.app.now(), &apipb.NodeDrainResponse{Node: node.GetName()}
-	if node.GetDrain() == nil {
-		res, err := cl.Cluster.NodeDrain(ctx, connect.NewRequest(&apipb.NodeDrainRequest{Node: name, Force: c.force, Shutdown: true}))
+	if request := c.drainRequest(node); request != nil {
+		res, err := cl.Cluster.NodeDrain(ctx, connect.NewRequest(request))
 		if err != nil {
 			return err
 		}
@@ -66,6 +66,17 @@ func (c *cmdServerStop) run(ctx context.Context, cl *client.Client, args []strin
 		return err
 	}
 	c.app.printf("%s is shutting down.\n", clean(begun.Node))
+	return nil
+}
+
+// drainRequest begins the node's drain, or gives --force to one that is in progress. It returns nil if neither is needed.
+func (c *cmdServerStop) drainRequest(node *apipb.NodeInfo) *apipb.NodeDrainRequest {
+	switch {
+	case node.Drain == nil:
+		return &apipb.NodeDrainRequest{Node: node.Name, Force: c.force, Shutdown: true}
+	case node.Drain.State == "draining" && c.force != "":
+		return &apipb.NodeDrainRequest{Node: node.Name, Force: c.force, Shutdown: node.Drain.Shutdown, Why: node.Drain.Why}
+	}
 	return nil
 }
 
