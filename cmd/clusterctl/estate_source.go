@@ -12,7 +12,6 @@ import (
 	"quorate/cluster/client"
 	"quorate/internal/bounded"
 	"quorate/internal/edited"
-	"quorate/internal/secret"
 )
 
 // nounEstateSource groups the commands for the sources of VMs.
@@ -81,7 +80,7 @@ func (s *sourceFlags) readSecrets() (err error) {
 		s.settings.Key = strings.TrimSpace(strings.ToValidUTF8(string(edited.Text(key)), "?"))
 	}
 	if s.passwordFile != "" {
-		s.settings.Password, err = secret.ReadFile(s.passwordFile)
+		s.settings.Password, err = secretInFile(s.passwordFile)
 	}
 	return err
 }
