@@ -131,7 +131,7 @@ func (s *estateSelection) add(cmd *cobra.Command, allHelp string) {
 }
 
 // plan reads the source again. With --all it takes the VMs in the given states, and names the others that are not imported. The plan
-// has no VMs only if all are imported.
+// has no VMs if an earlier import has taken all that are in those states.
 func (s *estateSelection) plan(ctx context.Context, a *app, cl *client.Client, args []string, states ...string) (*apipb.EstatePlan, error) {
 	plan, err := s.typed(args)
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
@@ -90,17 +89,13 @@ func (a *app) printRehearsal(report *apipb.Rehearsal) error {
 	return nil
 }
 
-func roundedSeconds(ms int64) string {
-	return (time.Duration(ms) * time.Millisecond).Round(time.Second).String()
-}
-
 func (a *app) rehearsalFacts(r *apipb.Rehearsal) (facts reportFacts) {
 	facts.add("State", withReason(r.State, r.Reason, ""))
 	facts.add("Node", r.Node)
 	facts.add("Begun", a.minute(r.BegunMs))
 	facts.add("Begun by", r.By)
 	if r.EndedMs > 0 {
-		facts.add("Took", roundedSeconds(r.EndedMs-r.BegunMs))
+		facts.add("Took", wholeSeconds(r.EndedMs-r.BegunMs).String())
 	}
 	if r.IsolatedNetwork {
 		facts.add("Network", "isolated")
@@ -119,13 +114,13 @@ func (a *app) rehearsedVMFacts(v *apipb.RehearsedVm) (facts reportFacts) {
 	facts.add("Result", v.State+colon(meaning[v.State]))
 	facts.add("Reason", v.Reason)
 	if v.AgentAfterMs > 0 {
-		facts.add("Guest agent", "responded after "+roundedSeconds(v.AgentAfterMs))
+		facts.add("Guest agent", "responded after "+wholeSeconds(v.AgentAfterMs).String())
 	}
 	facts.add("Host name", v.HostName)
 	facts.add("System", v.System)
 	facts.add("Addresses", strings.Join(v.Addresses, ", "))
 	if v.WatchedMs > 0 {
-		facts.add("Watched for", roundedSeconds(v.WatchedMs))
+		facts.add("Watched for", wholeSeconds(v.WatchedMs).String())
 	}
 	if v.ReadBytes > 0 {
 		facts.add("Disks", formatSize(v.ReadBytes)+" read, "+formatSize(v.WrittenBytes)+" written")

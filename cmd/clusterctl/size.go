@@ -1,10 +1,6 @@
 package main
 
 import (
-	"fmt"
-	"strconv"
-	"strings"
-
 	"github.com/spf13/pflag"
 
 	"quorate/internal/quantity"
@@ -60,17 +56,5 @@ func (v timeValue) Set(text string) error {
 	return v.Value.Set(d.String())
 }
 
-var units = []struct {
-	name  string
-	bytes float64
-}{{"TiB", 1 << 40}, {"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}}
-
 // formatSize formats bytes in binary units.
-func formatSize(n int64) string {
-	for _, u := range units {
-		if float64(n) >= u.bytes {
-			return strings.TrimSuffix(strconv.FormatFloat(float64(n)/u.bytes, 'f', 1, 64), ".0") + " " + u.name
-		}
-	}
-	return fmt.Sprintf("%d B", n)
-}
+func formatSize(n int64) string { return quantity.Text(n) }
