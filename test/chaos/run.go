@@ -126,12 +126,18 @@ func chooseFaults(names []string) (lots []fault, err error) {
 	return lots, nil
 }
 
+// supports reports whether the programs have a feature, which the help of a command mentions. Those of this commit are not asked, so
+// that a failed call or a reworded help cannot switch a check off.
+func (r *run) supports(ctx context.Context, command, mention string) bool {
+	return r.bin == "" || strings.Contains(r.rig.Ctl(ctx, "s1", append(strings.Fields(command), "--help")...).Stdout, mention)
+}
+
 // chooseOperations omits the operations that the programs do not support.
 func (r *run) chooseOperations(ctx context.Context) {
 	r.has = map[string]bool{"": true}
 	for _, op := range operations {
 		if _, asked := r.has[op.needs]; !asked {
-			r.has[op.needs] = strings.Contains(r.rig.Ctl(ctx, "s1", append(strings.Fields(op.needs), "--help")...).Stdout, "clusterctl "+op.needs)
+			r.has[op.needs] = r.supports(ctx, op.needs, "clusterctl "+op.needs)
 		}
 		if r.has[op.needs] && !slices.Contains(r.without, op.name) {
 			r.operations = append(r.operations, op)

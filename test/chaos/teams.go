@@ -42,7 +42,7 @@ type actor struct {
 
 // addTeams adds the users, unless the programs have no rights by tag.
 func (r *run) addTeams(ctx context.Context) error {
-	if !strings.Contains(r.rig.Ctl(ctx, "s1", "user", "add", "--help").Stdout, "--tag") {
+	if !r.supports(ctx, "user add", "--tag") {
 		r.teamTime = 0
 		return nil
 	}
@@ -92,6 +92,9 @@ func (a *actor) found(name string) error {
 		return err
 	}
 	a.write()
+	if seen := a.readVMs(name); len(seen) != 1 || len(seen[0].markers) == 0 {
+		return fmt.Errorf("the marker of %s is not found in %+v, so no leak would be found either", name, seen)
+	}
 	twin := a.newName()
 	restore := []string{"backup", "restore", name, "--as", twin, "--keep-identity"}
 	if a.issue("keep-identity", restore...).Status == 0 {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"quorate/test/chaos/rig"
@@ -21,7 +20,7 @@ const (
 // tryVerdict holds the cluster to its word. If its verdict is healthy, each VM survives a power cut of a node, a VM's latest restore
 // point can be restored, and a replica starts at its site. The summary counts the rounds with another verdict under the status 1.
 func (r *run) tryVerdict(ctx context.Context, random *rand.Rand) error {
-	if len(r.faults) == 0 || !strings.Contains(r.rig.Ctl(ctx, "s1", "health", "show", "--help").Stdout, "clusterctl health show") {
+	if len(r.faults) == 0 || !r.supports(ctx, "health show", "clusterctl health show") {
 		return nil
 	}
 	if err := r.awaitHealthy(ctx); err != nil {
