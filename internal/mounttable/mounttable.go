@@ -78,3 +78,14 @@ var octalEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", 
 
 // Unescape decodes the octal escapes in a field of the mount table or of /etc/fstab (getmntent(3)).
 func Unescape(field string) string { return octalEscapes.Replace(field) }
+
+// SourceAt returns the source that was last mounted on a directory, or "".
+func SourceAt(directory string) (source string, err error) {
+	all, err := Read()
+	for _, m := range all {
+		if m.Point == directory {
+			source = m.Source
+		}
+	}
+	return source, err
+}

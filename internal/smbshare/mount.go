@@ -95,7 +95,7 @@ func (s Share) MountReadOnly(ctx context.Context, folder string, login Login) er
 }
 
 func (s Share) ensureMounted(ctx context.Context, point *mountPoint, folder string, login Login) error {
-	source, err := mountedAt(folder)
+	source, err := mounttable.SourceAt(folder)
 	if err != nil {
 		return err
 	}
@@ -126,17 +126,6 @@ func (s Share) ensureMounted(ctx context.Context, point *mountPoint, folder stri
 // source returns the share's name in the mount table. It is an argument of its own in mount(2), so commas need no escape.
 func (s Share) source() string { return "//" + s.Host + "/" + s.fullPath() }
 
-// mountedAt returns the source that is mounted on a directory, or "".
-func mountedAt(folder string) (source string, err error) {
-	all, err := mounttable.Read()
-	for _, m := range all {
-		if m.Point == folder {
-			source = m.Source
-		}
-	}
-	return source, err
-}
-
 // mountNew logs in and mounts the share on a staging directory.
 func (s Share) mountNew(ctx context.Context, staging string, login Login, how mode) error {
 	// This resolves the name, which the kernel cannot, and fails sooner and more clearly than the kernel.
@@ -166,7 +155,7 @@ func removeStaging(staging string) {
 
 // replaceMount puts the mount of staging on folder. Files that are open on the previous mount stay usable.
 func replaceMount(staging, folder string) error {
-	source, err := mountedAt(folder)
+	source, err := mounttable.SourceAt(folder)
 	if err != nil {
 		return err
 	}

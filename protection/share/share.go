@@ -53,24 +53,13 @@ func (s Share) String() string {
 	return (&url.URL{Scheme: "nfs", Host: strings.TrimSuffix(net.JoinHostPort(s.Host, s.Port), ":"+usualPort), Path: s.Path}).String()
 }
 
-// mountedAt returns the source that is mounted on a directory, or "".
-func mountedAt(folder string) (source string, err error) {
-	all, err := mounttable.Read()
-	for _, m := range all {
-		if m.Point == folder {
-			source = m.Source
-		}
-	}
-	return source, err
-}
-
 // mounting holds the directories with a mount call in progress, which may outlast ctx by far.
 var mounting sync.Map
 
 // Mount mounts the share on a directory, unless it is already mounted there. The path must be clean, absolute
 // and without symlinks; the directory is created. The mount outlives this process.
 func (s Share) Mount(ctx context.Context, folder string) error {
-	if source, err := mountedAt(folder); err != nil || source == s.source() {
+	if source, err := mounttable.SourceAt(folder); err != nil || source == s.source() {
 		return err
 	} else if source != "" {
 		return fmt.Errorf("cannot mount %s, because %s is mounted on %s: unmount that", s, source, folder)
@@ -138,7 +127,7 @@ func protocolFor(server net.IP) string {
 const noPrograms = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
 
 func (s Share) mount(folder string, server, own net.IP, recovery string, flags uintptr) error {
-	if source, err := mountedAt(folder); err != nil || source == s.source() { // a call that has just returned may have mounted it
+	if source, err := mounttable.SourceAt(folder); err != nil || source == s.source() { // a call that has just returned may have mounted it
 		return err
 	}
 	if err := os.MkdirAll(folder, 0o700); err != nil {
@@ -166,7 +155,7 @@ func (s Share) mount(folder string, server, own net.IP, recovery string, flags u
 // Unmount detaches the share from a directory, even if its server is unreachable. It does nothing if no share
 // is mounted.
 func Unmount(folder string) error {
-	if source, err := mountedAt(folder); err != nil || source == "" {
+	if source, err := mounttable.SourceAt(folder); err != nil || source == "" {
 		return err
 	}
 	return os.NewSyscallError("unmount "+folder, unix.Unmount(folder, unix.MNT_DETACH))
