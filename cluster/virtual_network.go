@@ -180,12 +180,7 @@ func MachinesOn(s *pb.State, network string) (out []string) {
 
 // UsedBy returns the text that a virtual network cannot be removed because of these VMs.
 func UsedBy(network string, machines []string) string {
-	return CodedUsedBy(network, machines).String()
-}
-
-// CodedUsedBy is UsedBy for texts with codes.
-func CodedUsedBy(network string, machines []string) message.Text {
-	return catalog.VirtualNetworkInUse.With(network, message.ListOf(machines, ", "))
+	return catalog.VirtualNetworkInUse.With(network, message.ListOf(machines, ", ")).String()
 }
 
 // bridgesOf returns the bridge of a virtual network, with those that differ on some nodes, and its VLANs.

@@ -241,15 +241,6 @@ func Plains(english []string) (out []Text) {
 	return out
 }
 
-// AllOr is Or for lists.
-func AllOr(texts []Text, english []string) []Text {
-	out := Plains(english)
-	for i := range min(len(texts), len(out)) {
-		out[i] = texts[i].Or(english[i])
-	}
-	return out
-}
-
 // Substitute returns t with the first occurrence of old, in a part that has no code, replaced by a text.
 func (t Text) Substitute(old string, replacement Text) Text {
 	if t.encoded == "" {

@@ -97,15 +97,6 @@ func (m *Monitor) QueryName(ctx context.Context) (string, error) {
 	return n.Name, err
 }
 
-// QueryUUID returns the UUID of the VM.
-func (m *Monitor) QueryUUID(ctx context.Context) (string, error) {
-	var u struct {
-		UUID string `json:"UUID"`
-	}
-	err := m.Execute(ctx, "query-uuid", nil, &u)
-	return u.UUID, err
-}
-
 // Cont resumes the VM. QEMU rejects it during a migration's switchover and while it waits for an incoming
 // migration.
 func (m *Monitor) Cont(ctx context.Context) error { return m.Execute(ctx, "cont", nil, nil) }

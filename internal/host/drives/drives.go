@@ -92,9 +92,6 @@ type Server struct {
 	Root string
 }
 
-// List returns the disks of this server.
-func List(ctx context.Context) ([]Drive, error) { return Server{}.List(ctx) }
-
 // List returns the disks in the order of their names, and each LUN once.
 func (s Server) List(ctx context.Context) ([]Drive, error) {
 	units, err := s.units()
