@@ -41,7 +41,7 @@ func TestRelease(t *testing.T) {
 func buildRelease(t *testing.T, key string) (dir string) {
 	clone := t.TempDir()
 	output(t, "git", "clone", "--quiet", "../..", clone)
-	output(t, "make", "-C", clone, "release", "DEBIAN_SOURCES=no", "KEY="+key)
+	output(t, "make", "-C", clone, "release", "SOURCES=no", "KEY="+key)
 	dir = filepath.Join(clone, "bin", "release")
 	t.Log(output(t, "ls", "-l", dir))
 	return dir
@@ -83,5 +83,4 @@ func checkComponents(t *testing.T, dir string) {
 			t.Errorf("SHA256SUMS and the list of components disagree about %s", c.Name)
 		}
 	}
-	output(t, "tar", "-tf", onlyFile(t, dir, "*-sources.tar"), "quorate/go.mod", "libiscsi")
 }
