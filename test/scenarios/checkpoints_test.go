@@ -44,7 +44,7 @@ func makeCheckpoint(s *stage.Stage, name string, more ...string) moment {
 // moment.
 func hasItsRecords(s *stage.Stage, m moment) {
 	s.Must("s2", "vm", "clone", stage.Machine, "copy", "--from-checkpoint", m.name, "--volume", volume)
-	if last := recordsOf(s, "copy").Last; last < m.before || last > m.after {
+	if last := s.RecordsOf("copy").Last; last < m.before || last > m.after {
 		s.Fatalf("checkpoint %s ends at record %d, want %d to %d", m.name, last, m.before, m.after)
 	}
 	s.Must("s1", "vm", "delete", "copy", "--yes")

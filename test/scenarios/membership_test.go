@@ -2,28 +2,11 @@ package scenarios
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"quorate/test/stage"
 )
-
-// addNode adds a node to the cluster with the enrollment line that the node prints.
-func addNode(s *stage.Stage, node, by string) {
-	line := ""
-	s.Eventually(node+" may be enrolled", func() error {
-		out, errs, code := s.Ctl(node, "node", "enroll")
-		if code != 0 {
-			return fmt.Errorf("%s", errs)
-		}
-		line = strings.TrimSpace(out)
-		return nil
-	})
-	s.Must(by, "node", "add", "--node", line)
-	s.Tell("%s is added", node)
-}
 
 // awaitMembers waits until a node sees exactly these members, all up.
 func awaitMembers(s *stage.Stage, by string, want ...string) {
@@ -90,7 +73,7 @@ func leaveAndReturn(s *stage.Stage) {
 	if _, errs, code := s.Ctl("s3", "status"); code == 0 || !strings.Contains(errs, "not in a cluster") {
 		s.Fatalf("status on a node that left: exit status %d, stderr %q, want a failure with \"not in a cluster\"", code, errs)
 	}
-	addNode(s, "s3", "s2")
+	s.AddNode("s3", "s2")
 	awaitMembers(s, "s1", "s1", "s2", "s3")
 }
 
@@ -107,24 +90,13 @@ func leaderLeaves(s *stage.Stage) {
 	s.Tell("%s, which led, is out", q.Leader)
 	awaitMembers(s, others[0], others...)
 	s.Counts()
-	addNode(s, q.Leader, others[0])
+	s.AddNode(q.Leader, others[0])
 	awaitMembers(s, others[0], s.Lab.Nodes()...)
 }
 
 func emptyDisk(s *stage.Stage) {
 	checkVMUnaffected(s, "s1", func() {
-		s.Kill("s2")
-		state := filepath.Join(s.Lab.NodeDir("s2"), "var")
-		entries, err := os.ReadDir(state)
-		s.Check(err)
-		for _, e := range entries {
-			s.Check(os.RemoveAll(filepath.Join(state, e.Name())))
-		}
-		s.Start("s2")
-		s.Tell("s2: its disk is empty")
-		s.Must("s1", "node", "evict", "s2")
-		s.Tell("s2 is evicted")
-		addNode(s, "s2", "s1")
+		s.ReplaceNode("s2", "s1")
 		awaitMembers(s, "s1", "s1", "s2")
 	})
 }
@@ -136,7 +108,7 @@ func evictedWhileOff(s *stage.Stage) {
 	s.Tell("s3 is evicted")
 	awaitMembers(s, "s1", "s1", "s2")
 	s.Start("s3")
-	addNode(s, "s3", "s1")
+	s.AddNode("s3", "s1")
 	awaitMembers(s, "s1", "s1", "s2", "s3")
 }
 

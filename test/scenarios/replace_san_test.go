@@ -1,11 +1,9 @@
 package scenarios
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -21,37 +19,13 @@ func sanReplacements() []scenario {
 	}}
 }
 
-var (
-	replaceSection = regexp.MustCompile(`(?ms)^## Replace the SAN\n(.*?)^## `)
-	manualCommand  = regexp.MustCompile(`(?m)^ {4,}(clusterctl .*)$`)
-)
-
-// commandsToReplaceSAN returns the lines of the manual's procedure.
-func commandsToReplaceSAN() (lines []string, err error) {
-	text, err := os.ReadFile("../../docs/san.md")
-	if section := replaceSection.FindSubmatch(text); section != nil {
-		for _, match := range manualCommand.FindAllSubmatch(section[1], -1) {
-			lines = append(lines, string(match[1]))
-		}
-	}
-	return lines, err
-}
-
 func TestManualHasTheCommandsToReplaceTheSAN(t *testing.T) {
-	lines, err := commandsToReplaceSAN()
+	lines, err := stage.CommandsToReplaceSAN()
 	for _, want := range []string{"san login", "quorum set", "csv drain", "csv remove", "disk remove", "san logout"} {
 		if !strings.Contains(strings.Join(lines, "\n"), "clusterctl "+want) {
 			t.Errorf("the procedure is %q (%v), want one with %s", lines, err, want)
 		}
 	}
-}
-
-func mustShOn(s *stage.Stage, node, line string) string {
-	out, code := s.Sh(node, line)
-	if code != 0 {
-		s.Fatalf("%s on %s: exit status %d: %s", line, node, code, out)
-	}
-	return out
 }
 
 const (
@@ -62,32 +36,12 @@ const (
 )
 
 func sanReplaced(s *stage.Stage) {
-	members := []string{"s1", "s2"}
 	s.Must("s1", "create", "--name", stage.Cluster, "--ip", stage.Address, "--portal", lab.Portal, "--node", "s1", "--node", "s2")
 	far := fillOldSAN(s)
-	boots := len(s.Console().Boots)
-	s.Check(s.Lab.StartNewSAN(context.Background()))
-
-	lines, err := commandsToReplaceSAN()
-	s.Check(err)
-	for _, line := range lines {
-		nodes := members[:1]
-		if strings.HasSuffix(line, "# on each node") {
-			nodes = members
-		}
-		for _, node := range nodes {
-			s.Tell("%s# %s\n%s", node, line, mustShOn(s, node, "exec 2>&1; "+line))
-		}
-	}
-	s.StopSAN()
-	s.FollowToVolume("NewVolume")
-	s.Counts()
-	if n := len(s.Console().Boots); n != boots {
-		s.Fatalf("the VM restarted %d times while the SAN was replaced", n-boots)
-	}
+	s.ReplaceSAN("s1", "s2")
 	checkMovedContents(s, far)
 
-	addNode(s, "s3", "s1")
+	s.AddNode("s3", "s1")
 	s.Eventually("s3 has the new volume", func() error { return livesOnNewSAN(s, "s3") })
 	s.Home("s3")
 	s.Healthy()
@@ -101,7 +55,7 @@ func sanReplaced(s *stage.Stage) {
 func fillOldSAN(s *stage.Stage) (far *stage.Stage) {
 	s.Must("s1", "csv", "enable")
 	s.Must("s1", "csv", "add")
-	mustShOn(s, "s1", "{ head -c 32768 /dev/zero; printf '\\001CD001'; head -c 1015802 /dev/zero; } >/run/tools.iso")
+	s.MustSh("s1", "{ head -c 32768 /dev/zero; printf '\\001CD001'; head -c 1015802 /dev/zero; } >/run/tools.iso")
 	for _, line := range []string{
 		"media add /run/tools.iso",
 		"vm create " + stage.Machine + " --image " + stage.GuestImage() + " --memory 256MiB --iso tools.iso",
@@ -115,7 +69,7 @@ func fillOldSAN(s *stage.Stage) (far *stage.Stage) {
 	} {
 		s.Must("s1", strings.Fields(line)...)
 	}
-	mustShOn(s, "s1", fmt.Sprintf("printf '%s' | dd of=$(echo /ClusterStorage/%s/%s@*/disk1.raw) conv=notrunc,fsync",
+	s.MustSh("s1", fmt.Sprintf("printf '%s' | dd of=$(echo /ClusterStorage/%s/%s@*/disk1.raw) conv=notrunc,fsync",
 		dataMark, secondVolume, stage.Machine))
 	s.Must("s1", "vm", "add", stage.Machine)
 	s.Must("s1", "vm", "move", stage.Machine, "--to", "s2")
@@ -150,14 +104,14 @@ func checkMovedContents(s *stage.Stage, far *stage.Stage) {
 		}
 	}
 	iso := fmt.Sprintf(isoOnVolume, "NewVolume")
-	has("the second disk", mustShOn(s, "s1", "head -c 64 /ClusterStorage/NewVolume/"+stage.Machine+"/disk1.raw"), dataMark)
-	has("the list of QEMU's files", mustShOn(s, "s2", "ls -l /proc/$(cat /run/quorate/machines/"+stage.Machine+"/qemu.pid)/fd/"), iso)
+	has("the second disk", s.MustSh("s1", "head -c 64 /ClusterStorage/NewVolume/"+stage.Machine+"/disk1.raw"), dataMark)
+	has("the list of QEMU's files", s.MustSh("s2", "ls -l /proc/$(cat /run/quorate/machines/"+stage.Machine+"/qemu.pid)/fd/"), iso)
 	s.Must("s1", "vm", "clone", "gold", "silver")
 	has("the clone of the template", s.Must("s1", "vm", "show", "silver"), iso)
 	s.Must("s1", "trash", "restore", "retired")
-	mustShOn(s, "s1", "ls /ClusterStorage/NewVolume/retired@*/disk1.raw")
+	s.MustSh("s1", "ls /ClusterStorage/NewVolume/retired@*/disk1.raw")
 	has("the restored VM", s.Must("s1", "vm", "disk", "list", "retired"), "/NewVolume/retired@")
-	mustShOn(s, "s1", "ls /ClusterStorage/NewVolume/.replicas/"+siteB+"/branch/*/index.json")
+	s.MustSh("s1", "ls /ClusterStorage/NewVolume/.replicas/"+siteB+"/branch/*/index.json")
 	far.Must("s1", "replica", "sync", "branch")
 	s.Tell("%s", s.Must("s1", "replica", "points", "branch"))
 }

@@ -1,15 +1,12 @@
 package scenarios
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
-	"quorate/test/lab/box"
 	"quorate/test/lab/guest"
 	"quorate/test/stage"
 )
@@ -54,22 +51,6 @@ func refusedWith(s *stage.Stage, want string, args ...string) {
 	}
 }
 
-// recordsOf reads the disk of a stopped VM.
-func recordsOf(s *stage.Stage, machine string) guest.Report {
-	f, err := os.CreateTemp("", "records-")
-	s.Check(err)
-	defer os.Remove(f.Name())
-	_, err = s.Lab.Exec(context.Background(), "s1", []string{"cat", "/ClusterStorage/" + volume + "/" + machine + "/disk0.raw"},
-		box.Stdio{Out: f, Err: os.Stderr})
-	s.Check(errors.Join(err, f.Close()))
-	report, err := guest.Verify(f.Name())
-	s.Check(err)
-	if len(report.Faults) > 0 {
-		s.Fatalf("faults on the disk of %s = %v, want none", machine, report.Faults)
-	}
-	return report
-}
-
 // nothingLost compares the disk at one site with the writes that the guest acknowledged at any site.
 func nothingLost(at *stage.Stage, sites ...*stage.Stage) {
 	var consoles []guest.Console
@@ -77,7 +58,7 @@ func nothingLost(at *stage.Stage, sites ...*stage.Stage) {
 		consoles = append(consoles, s.Console())
 	}
 	said := guest.Merge(consoles...)
-	if lost := guest.Lost(said, recordsOf(at, stage.Machine)); len(lost) > 0 {
+	if lost := guest.Lost(said, at.RecordsOf(stage.Machine)); len(lost) > 0 {
 		at.Fatalf("lost: %v", lost)
 	}
 	at.Tell("%d acknowledged writes over %d starts of the guest, none lost", len(said.Ticks), len(said.Boots))
@@ -183,7 +164,7 @@ func testFailover(a *stage.Stage) {
 	syncReplica(a, "s1")
 	carried.increment(a, "while the copy ran")
 	b.Must("s1", "vm", "stop", "sql-test")
-	recordsOf(b, "sql-test")
+	b.RecordsOf("sql-test")
 	b.Must("s1", "vm", "delete", "sql-test", "--yes")
 
 	// A cut link between the sites does not prevent failover within a site.
@@ -222,7 +203,7 @@ func unplannedFailover(a *stage.Stage) {
 	lost := time.Now()
 	refusedWith(b, "--force", "replica", "failover", stage.Machine, "--yes")
 	b.Tell("%s", b.Must("s1", "replica", "failover", stage.Machine, "--yes", "--force", "--point", earlier.name, "--stay-off"))
-	if has := recordsOf(b, stage.Machine).Last; has < earlier.before || has > earlier.after {
+	if has := b.RecordsOf(stage.Machine).Last; has < earlier.before || has > earlier.after {
 		b.Fatalf("the restore point ends at record %d, want %d to %d", has, earlier.before, earlier.after)
 	}
 	b.Must("s1", "vm", "start", stage.Machine)

@@ -159,6 +159,16 @@ func (s *Stage) Sh(node, line string) (string, int) {
 	return strings.TrimSpace(out.String()), code
 }
 
+// MustSh is like Sh, but fails the test if the command fails.
+func (s *Stage) MustSh(node, line string) string {
+	s.t.Helper()
+	out, code := s.Sh(node, line)
+	if code != 0 {
+		s.Fatalf("%s on %s: exit status %d: %s", line, node, code, out)
+	}
+	return out
+}
+
 // Mounted reports whether a directory is mounted on a node.
 func (s *Stage) Mounted(node, dir string) bool {
 	s.t.Helper()

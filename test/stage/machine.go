@@ -72,14 +72,21 @@ const regionAt, regionLen = 64, 16
 // acknowledged so far. It waits for a node that has just returned to mount the volume.
 func (s *Stage) Acknowledged() {
 	s.t.Helper()
+	s.AcknowledgedBy(Machine, s.Console)
+}
+
+// AcknowledgedBy is Acknowledged for any VM with the lab's guest. console returns that VM's output so far.
+func (s *Stage) AcknowledgedBy(machine string, console func() guest.Console) {
+	s.t.Helper()
 	for _, n := range s.Lab.Nodes() {
 		var said guest.Console
 		var region []byte
 		s.Eventually(n+" reads the machine's disk", func() error {
-			said = s.Console()
+			said = console()
 			var out, errs bytes.Buffer
 			code, err := s.Lab.Exec(context.Background(), n, []string{
-				"dd", "if=" + s.disk0(), "iflag=direct", "bs=1M", fmt.Sprintf("skip=%d", regionAt), fmt.Sprintf("count=%d", regionLen), "status=none",
+				"dd", "if=" + s.DiskOf(machine), "iflag=direct", "bs=1M",
+				fmt.Sprintf("skip=%d", regionAt), fmt.Sprintf("count=%d", regionLen), "status=none",
 			}, box.Stdio{Out: &out, Err: &errs})
 			if err != nil {
 				return err
@@ -98,11 +105,16 @@ func (s *Stage) Acknowledged() {
 	}
 }
 
-// disk0 returns the path of the VM's disk.
-func (s *Stage) disk0() string {
+// DiskOf returns the path of the first disk of a VM on Volume.
+func (s *Stage) DiskOf(machine string) string {
+	return "/ClusterStorage/" + s.Volume() + "/" + machine + "/disk0.raw"
+}
+
+// Volume returns the name of the volume that has the VM.
+func (s *Stage) Volume() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return "/ClusterStorage/" + cmp.Or(s.volume, "Volume1") + "/" + Machine + "/disk0.raw"
+	return cmp.Or(s.volume, "Volume1")
 }
 
 // FollowToVolume makes Acknowledged and Verify read the VM's disk on another volume.
@@ -112,19 +124,29 @@ func (s *Stage) FollowToVolume(name string) {
 	s.volume = name
 }
 
-// Verify stops the VM and checks that its disk has all acknowledged writes.
-func (s *Stage) Verify() {
+// RecordsOf reads the disk of a stopped VM with the lab's guest, which must be consistent.
+func (s *Stage) RecordsOf(machine string) guest.Report {
 	s.t.Helper()
-	s.Must("s1", "vm", "stop", Machine)
 	copied := filepath.Join(s.dir, "disk0.raw")
 	f, err := os.Create(copied)
 	s.Check(err)
-	code, err := s.Lab.Exec(context.Background(), "s1", []string{"cat", s.disk0()}, box.Stdio{Out: f, Err: os.Stderr})
+	code, err := s.Lab.Exec(context.Background(), "s1", []string{"cat", s.DiskOf(machine)}, box.Stdio{Out: f, Err: os.Stderr})
 	if err := errors.Join(err, f.Close()); err != nil || code != 0 {
 		s.t.Fatalf("reading the VM's disk = %v with exit status %d, want success", err, code)
 	}
 	report, err := guest.Verify(copied)
 	s.Check(err)
+	if len(report.Faults) > 0 {
+		s.t.Fatalf("faults on the disk of %s = %v, want none", machine, report.Faults)
+	}
+	return report
+}
+
+// Verify stops the VM and checks that its disk has all acknowledged writes.
+func (s *Stage) Verify() {
+	s.t.Helper()
+	s.Must("s1", "vm", "stop", Machine)
+	report := s.RecordsOf(Machine)
 	c := s.Console()
 	if lost := guest.Lost(c, report); len(lost) > 0 {
 		s.t.Fatalf("the disk lacks acknowledged writes: %v", lost)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -26,10 +27,12 @@ func Main(m *testing.M) { MainWithWriteInterval(m, 0) }
 // Each write of an emulated guest costs CPU time.
 func MainWithWriteInterval(m *testing.M, interval time.Duration) {
 	box.MaybeInit()
-	os.Exit(run(m, interval))
+	os.Exit(RunTests(m, interval))
 }
 
-func run(m *testing.M, interval time.Duration) int {
+// RunTests is like MainWithWriteInterval, with flags for the build of the programs, and returns the exit status. The caller must have
+// called box.MaybeInit.
+func RunTests(m *testing.M, interval time.Duration, buildFlags ...string) int {
 	if err := lab.Missing(lab.Options{Bin: os.TempDir(), NoDaemons: true}); err != nil {
 		fmt.Println("cannot start a lab here:", err)
 		return 1
@@ -41,7 +44,7 @@ func run(m *testing.M, interval time.Duration) int {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	bin = dir
-	build := exec.Command("go", "build", "-o", bin+"/", "quorate/cmd/...")
+	build := exec.Command("go", slices.Concat([]string{"build", "-o", bin + "/"}, buildFlags, []string{"quorate/cmd/..."})...)
 	build.Stdout, build.Stderr = os.Stdout, os.Stderr
 	if err := build.Run(); err != nil {
 		fmt.Println("build:", err)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,10 +43,15 @@ func Source(t *testing.T, commit string) string {
 func Programs(t *testing.T, commit string) string {
 	t.Helper()
 	hash := Resolve(t, commit)
-	return Cached(t, hash, "bin", func(dir string) {
-		Run(t, Source(t, hash), "go", "build", "-buildvcs=false", "-ldflags", "-X quorate/cluster.Version="+hash[:7], "-o", dir+"/",
-			"./cmd/clusterd", "./cmd/noded", "./cmd/clusterctl")
-	})
+	return Cached(t, hash, "bin", func(dir string) { Build(t, hash, dir, "") })
+}
+
+// Build builds the programs of a commit into a directory, with additional flags for the linker and for `go build`.
+func Build(t *testing.T, commit, dir, linkerFlags string, buildFlags ...string) {
+	t.Helper()
+	hash := Resolve(t, commit)
+	args := []string{"build", "-buildvcs=false", "-ldflags", "-X quorate/cluster.Version=" + hash[:7] + " " + linkerFlags, "-o", dir + "/"}
+	Run(t, Source(t, hash), "go", slices.Concat(args, buildFlags, []string{"./cmd/clusterd", "./cmd/noded", "./cmd/clusterctl"})...)
 }
 
 // Cached returns the directory that has a name in the cache of a commit, and calls fill first if it does not exist yet.
