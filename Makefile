@@ -137,6 +137,10 @@ test-pairs: lab-deps ## every ordered pair of operations on one VM, on the lab; 
 test-states: lab-deps ## every operation on a VM in every state, on the lab; RUN=state/operation for some of them
 	QUORATE_PAIRS=1 $(GO) test -count=1 -parallel 4 -timeout 60m ./test/pairs -run 'TestEveryState/$(RUN)'
 
+.PHONY: test-year
+test-year: lab-deps ## a company's year on the lab, from the third release on, with a clock that jumps from night to night: half an hour
+	QUORATE_YEAR=1 $(GO) test -count=1 -vet=off -v -timeout 90m ./test/year
+
 .PHONY: chaos
 chaos: lab-deps build ## random commands and faults on the lab; SEED=n MINUTES=5 FAULTS=all WITHOUT=operations PROGRAMS=bin of another commit
 	$(GO) test -v -count=1 -timeout 0 ./test/chaos -run TestChaos -args -seed $(or $(SEED),1) -minutes $(or $(MINUTES),5) \
