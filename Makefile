@@ -149,7 +149,7 @@ test-states: lab-deps ## every operation on a VM in every state, on the lab; RUN
 
 .PHONY: test-year
 test-year: lab-deps ## a company's year on the lab, from the third release on, with a clock that jumps from night to night: half an hour
-	QUORATE_YEAR=1 $(GO) test -count=1 -vet=off -v -timeout 90m ./test/year
+	QUORATE_YEAR=1 $(VERBOSE_TEST) -timeout=90m ./test/year
 
 .PHONY: chaos
 chaos: lab-deps build ## random commands and faults on the lab; SEED=n MINUTES=5 FAULTS=all WITHOUT=operations PROGRAMS=bin of another commit
