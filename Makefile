@@ -135,7 +135,7 @@ fuzz: deps ## run all fuzzers, for MINUTES=10 together
 	@test/fuzz $(or $(MINUTES),10)
 
 .PHONY: scenarios
-scenarios: lab-deps build ## failure scenarios on the lab, with a log of each step; RUN=name for some of them; installs sshd: 90 minutes
+scenarios: lab-deps build ## failure scenarios on the lab, with a log of each step; RUN=name for some of them; installs sshd: up to two hours
 	@.ci/packages --tests openssh-server
 	$(VERBOSE_TEST) -timeout=180m ./test/scenarios -all -run='TestScenarios/($(RUN))'
 
