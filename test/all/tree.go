@@ -16,7 +16,7 @@ func treeOf(ctx context.Context, source string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer os.RemoveAll(scratch)
+	defer func() { _ = os.RemoveAll(scratch) }()
 	var out []byte
 	for _, arguments := range []string{"read-tree HEAD", "add --all", "write-tree"} {
 		git := exec.CommandContext(ctx, "git", strings.Fields(arguments)...)

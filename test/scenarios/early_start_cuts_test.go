@@ -144,7 +144,7 @@ func (e earlyStart) cutEachPhase(system string) {
 	e.Counts()
 	e.Must("s1", "vm", "stop", e.vm)
 	said := guest.Merge(e.earlier, e.Console())
-	if lost := guest.Lost(said, e.Stage.RecordsOf(e.vm)); len(lost)+len(said.Faults) > 0 {
+	if lost := guest.Lost(said, e.RecordsOf(e.vm)); len(lost)+len(said.Faults) > 0 {
 		e.Fatalf("lost: %v; the guest reports %v", lost, said.Faults)
 	}
 	if now, _ := e.Sh("s1", "head -c 64M /ClusterStorage/"+volume+"/"+e.vm+"/disk0.raw | sha256sum"); now != system {

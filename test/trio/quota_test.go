@@ -97,7 +97,7 @@ func everyWayToGrowIsCounted(c teams) {
 }
 
 func unknownSizeIsRefused(c teams) {
-	settings := filepath.Join(c.Cluster.dir, Volume, "web", "web.yaml")
+	settings := filepath.Join(c.dir, Volume, "web", "web.yaml")
 	c.must(nil, os.Rename(settings, settings+".away"))
 	c.exceeds(&apipb.CheckpointCreateRequest{Name: "web"})
 	c.must(nil, os.Rename(settings+".away", settings))

@@ -30,9 +30,10 @@ func (i Image) Summarize() Summary {
 		return summary
 	}
 	s, err := i.openFiles()
+	isLocked := IsSharingViolation(err)
 	defer s.Close()
 	summary = s.summary()
-	summary.InUse = summary.InUse || IsSharingViolation(err)
+	summary.InUse = summary.InUse || isLocked
 	if i.Size != 0 || IsDevice(i.File) {
 		summary.Bytes = s.imageSize
 	}
