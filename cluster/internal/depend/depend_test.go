@@ -43,6 +43,7 @@ var notNeeds = map[string][]string{
 		"State.user_directories", "State.notify",
 	},
 	"about a VM that does not exist yet, and checked by its import": {"EstateSource.networks", "EstateChoice.volume", "EstateNetwork.network"},
+	"an earlier choice, only compared with the current one":         {"EstateImport.stored_networks"},
 	"a path, an address or a text": {
 		"Group.imported_from", "EstateNetwork.from",
 		"Volume.directory", "BackupTarget.directory", "FillSource.directory", "Mail.to", "Mail.from", "NodeAddress.network",
