@@ -120,6 +120,8 @@ type Local struct {
 	Moving map[string]bool
 	// Claims are the tokens of the claims that requests on this node hold or are about to acquire.
 	Claims map[uint64]bool
+	// SwitchedOff maps each node whose power this node has cut to the epoch that the cut ended.
+	SwitchedOff map[uint64]uint64
 }
 
 // Action is one operation on a node. A node runs at most one action of each lane at a time. Actions
@@ -442,13 +444,16 @@ func LeasePeers(s *pb.State) []string {
 }
 
 // fenceActions returns the reservation keys that this node must remove, each only after its owner's lease has
-// expired. A storage target that restarts may forget the removal, and a node with a lease would then register
+// expired or its power is off. A storage target that restarts may forget the removal, and a node with a lease would then register
 // its key again and write. Such writes may be in flight for longer than the lease, and the reset that
 // accompanies the removal aborts them.
 func fenceActions(s *pb.State, l Local) []Action {
 	var victims []uint64 // usually empty
 	for id, n := range s.Nodes {
-		if n.State == pb.NodeState_NODE_STATE_DOWN && n.Fence.Fencer == l.Node && n.Fence.DoneMs == 0 && DoesNotAnswer(n.Fence) {
+		if n.State != pb.NodeState_NODE_STATE_DOWN || n.Fence.Fencer != l.Node || n.Fence.DoneMs != 0 {
+			continue
+		}
+		if epoch, off := l.SwitchedOff[id]; off && epoch == n.Fence.Epoch || DoesNotAnswer(n.Fence) {
 			victims = append(victims, id)
 		}
 	}

@@ -166,6 +166,8 @@ type Agent struct {
 
 	// cuts holds, by node, the *pb.FenceProof of a power-off that has not been committed yet.
 	cuts sync.Map
+	// switchedOff holds the entries of cluster.Local.SwitchedOff.
+	switchedOff sync.Map
 }
 
 // New returns an agent that is idle until Start is called. The agent stops when ctx is cancelled.
@@ -361,6 +363,7 @@ func (a *Agent) poll(ctx context.Context) cluster.Local {
 		Machines: map[string]cluster.LocalMachine{},
 	}
 	l.BootID, l.Claims = a.bootID, a.Claims.Tokens()
+	l.SwitchedOff = a.switchedOffNodes()
 	a.pollNoded(ctx, &l)
 	a.trash.countAsFree(l.Volumes)
 	// Read before the process scan: an action in progress may be creating the process of a VM. No action

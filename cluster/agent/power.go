@@ -11,10 +11,15 @@ import (
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
+	"quorate/internal/mutant"
 )
 
 // powerRetry is the delay before a fence agent is asked again to power a node on.
 const powerRetry = 5 * time.Second
+
+// lateWriteLimit is how long after a power cut a write of the node is assumed to be able to land. No standard bounds that. It is the
+// time after which Linux gives a disk's command up (SD_TIMEOUT in drivers/scsi/sd.h).
+const lateWriteLimit = 30 * time.Second
 
 // switchOff powers a dead node off, proposes the fence proof, and powers the node on again. It does the last
 // step even without a quorum to commit the proof, because the quorum may need that node. A node that has come
@@ -39,6 +44,9 @@ func (a *Agent) switchOff(ctx context.Context, act cluster.SwitchOff) error {
 		return a.switchOn(ctx, cluster.SwitchOn(act))
 	}
 	proof := &pb.FenceProof{Node: act.Node, Epoch: act.Epoch, Proof: &pb.Proof{Kind: pb.ProofKind_PROOF_KIND_POWER_OFF, AtMs: a.wallMS()}}
+	if err := a.awaitLateWrites(ctx, act); err != nil {
+		return err
+	}
 	_, err = a.Propose(ctx, &pb.Command{Kind: &pb.Command_FenceProof{FenceProof: proof}})
 	switch {
 	case act.Switch.StayOff:
@@ -53,6 +61,34 @@ func (a *Agent) switchOff(ctx context.Context, act cluster.SwitchOff) error {
 	}
 	a.cuts.Store(act.Node, proof)
 	return err
+}
+
+// awaitLateWrites waits until no write of a node that is off can land: a power cut does not recall what the SAN has received. The
+// removal of the node's keys ends those writes. Only where that fails does lateWriteLimit have to pass.
+func (a *Agent) awaitLateWrites(ctx context.Context, act cluster.SwitchOff) error {
+	a.switchedOff.Store(act.Node, act.Epoch)
+	defer a.switchedOff.Delete(act.Node)
+	a.Poke()
+	limited, cancel := a.withTimeout(ctx, lateWriteLimit)
+	defer cancel()
+	for {
+		next := a.DB.Next()
+		var mayLand bool
+		a.DB.View(func(s *pb.State) {
+			mayLand = cluster.StaysOff(s, act.Node, act.Epoch) && !cluster.CannotWrite(s.Nodes[act.Node].Fence)
+		})
+		if !mayLand || mutant.On("power cut ends every write") || a.waitClosed(limited, next) != nil {
+			return ctx.Err()
+		}
+	}
+}
+
+func (a *Agent) switchedOffNodes() map[uint64]uint64 {
+	epochs := map[uint64]uint64{}
+	for node, epoch := range a.switchedOff.Range {
+		epochs[node.(uint64)] = epoch.(uint64)
+	}
+	return epochs
 }
 
 func (a *Agent) staysOff(act cluster.SwitchOff) (off bool) {

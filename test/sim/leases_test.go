@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	pb "quorate/cluster/clusterpb"
 )
 
 // scripts inject failures at the worst moment for lease expiry, which random storms rarely hit. The usual
@@ -14,6 +16,7 @@ var scripts = map[string]func(seed uint64) Options{
 	"old voters": func(seed uint64) Options { return scripted(seed, Options{script: unevenSilence, untimed: true}) },
 	"upgrade":    func(seed uint64) Options { return scripted(seed, Options{script: cutAndUpgrade, notUpgraded: true}) },
 	"slow start": func(seed uint64) Options { return scripted(seed, Options{script: cutWhileStarting(18 * time.Second)}) },
+	"power cut":  func(seed uint64) Options { return scripted(seed, Options{script: switchOffWhileWritesLinger}) },
 	"hung start": func(seed uint64) Options {
 		opt := scripted(seed, Options{script: cutWhileStarting(50 * time.Second)}) // longer than a release waits for it
 		opt.Length = 80 * time.Second
@@ -90,6 +93,31 @@ func cutWhileStarting(takes time.Duration) func(*world) {
 			}
 		})
 	}
+}
+
+// switchOffWhileWritesLinger has a quick fence agent cut the power of the VM's node, while the SAN takes seconds for its writes.
+func switchOffWhileWritesLinger(w *world) {
+	w.quickSwitches = true
+	linger := func(on bool) {
+		w.faults.calmed = !on
+		for _, l := range w.luns {
+			l.lingers = on && l != w.witness
+		}
+	}
+	w.e.after(18*time.Second, nil, func() {
+		c := w.nodes[0].clusterd
+		owner := w.node(c.db.State().Groups[w.groups[0]].Owner)
+		agent := &pb.PowerSwitch{Agent: "fence_sim", Options: map[string]string{"plug": owner.name}, Always: true}
+		set := &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_PowerSet{PowerSet: &pb.PowerSet{Node: owner.id, Switch: agent}}}
+		c.p.spawn(func() {
+			w.admin.proposeAndLog(c, "sets a fence agent", set)
+			for _, n := range w.nodes {
+				link(w, owner, n, n != owner)
+			}
+			linger(true)
+			w.e.after(1500*time.Millisecond, nil, func() { linger(false) })
+		})
+	})
 }
 
 // TestPartitionedNodeLeaseIsAwaited runs the scripts, each of which fences a node that is still alive.

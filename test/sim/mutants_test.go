@@ -40,6 +40,7 @@ var mutants = []struct {
 	{"lease without majority", "votes", 3, 13, "a leader without a majority grants no lease"},
 	{"lease not waited for", "votes", 0, 1, "the leader waits until the lease is over by its own clock"},
 	{"one proof is enough", "mixed", 0, 1, "a dead node can neither write nor answer: two proofs"},
+	{"power cut ends every write", "power cut", 3, 1, "a write that the SAN has received can land after its node has lost power"},
 	{"lease forgotten", "votes", 0, 1, "a leader remembers until when each lease lasts that it has granted"},
 	{"yesterday's leader decides", "votes", 3, 1, "what a leader decided counts in its term alone, and only while a majority follows"},
 	{

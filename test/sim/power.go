@@ -43,7 +43,9 @@ func (s powerSwitch) node() *node {
 
 // asked simulates one call of the fence agent.
 func (s powerSwitch) asked(ctx context.Context) (*node, error) {
-	s.c.w.e.sleep(s.c.w.e.between(50*time.Millisecond, 4*time.Second))
+	if !s.c.w.quickSwitches {
+		s.c.w.e.sleep(s.c.w.e.between(50*time.Millisecond, 4*time.Second))
+	}
 	n := s.node()
 	if err := ctx.Err(); err != nil {
 		return n, err

@@ -196,6 +196,9 @@ func (v *Violation) Error() string { return fmt.Sprintf("%s at %v: %s", v.Checke
 
 // world holds the whole state of one run.
 type world struct {
+	// quickSwitches makes fence agents respond at once.
+	quickSwitches bool
+
 	e       *engine
 	opt     Options
 	profile cluster.Profile
