@@ -47,10 +47,14 @@ func (h *hostNetworks) undo() {
 
 // isIsolated reports whether a node's own configuration cuts it off from the others. It still reaches the SAN.
 func (w *world) isIsolated(id uint64) bool {
-	if w.changesImages() {
-		return w.node(id).runsImage(imageWithoutNIC)
+	n := w.node(id)
+	if n == nil { // a node is in the database before its server is simulated
+		return false
 	}
-	return w.changesNetworks() && netplan.Named(w.node(id).networks.active.GetNetworks(), netplan.Management).GetVlan() == unknownVLAN
+	if w.changesImages() {
+		return n.runsImage(imageWithoutNIC)
+	}
+	return w.changesNetworks() && netplan.Named(n.networks.active.GetNetworks(), netplan.Management).GetVlan() == unknownVLAN
 }
 
 func isWrong(p *netplan.Plan) bool {

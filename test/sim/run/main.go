@@ -6,6 +6,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -69,7 +70,7 @@ func main() {
 		say(r, 0)
 		ok = r.Violation == nil
 	case *hours > 0:
-		ok = soak(*hours, *jobs, *length)
+		ok = soak(*hours, *jobs, *length, *theme)
 	default:
 		ok = seeds(*from, *count, opt, *shrink)
 	}
@@ -156,7 +157,7 @@ func batchTheme(batch int) string {
 
 // soak runs fresh seeds in separate processes, because raft has one random source per process. It continues
 // after a violation, and reports whether all seeds passed.
-func soak(hours float64, jobs int, length time.Duration) bool {
+func soak(hours float64, jobs int, length time.Duration, theme string) bool {
 	self, err := os.Executable()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -173,7 +174,8 @@ func soak(hours float64, jobs int, length time.Duration) bool {
 		wg.Go(func() {
 			for batch := range work {
 				from := strconv.FormatUint(first+uint64(batch*perProcess), 10)
-				args := []string{"-from", from, "-count", strconv.Itoa(perProcess), "-length", length.String(), "-theme", batchTheme(batch)}
+				storms := cmp.Or(theme, batchTheme(batch))
+				args := []string{"-from", from, "-count", strconv.Itoa(perProcess), "-length", length.String(), "-theme", storms}
 				out, err := exec.Command(self, args...).CombinedOutput()
 				mu.Lock()
 				done++
