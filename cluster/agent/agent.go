@@ -168,6 +168,8 @@ type Agent struct {
 	cuts sync.Map
 	// switchedOff holds the entries of cluster.Local.SwitchedOff.
 	switchedOff sync.Map
+	// handovers holds, by volume, the last handover that a request has met.
+	handovers sync.Map
 }
 
 // New returns an agent that is idle until Start is called. The agent stops when ctx is cancelled.

@@ -48,7 +48,7 @@ func (a *Agent) MediaOn(volume string) MediaPlace {
 
 // readableVolumes returns the volumes that this node can currently read, and those that it cannot.
 func (a *Agent) readableVolumes() (here, away []string) {
-	a.DB.View(func(s *pb.State) {
+	a.ViewAfterHandovers(func(s *pb.State) {
 		for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
 			if state := s.Volumes[name].Status[a.ID.NodeID].GetState(); state == "direct" || state == "redirected" {
 				here = append(here, name)

@@ -33,7 +33,7 @@ func (s spaceService) VolumeContents(
 ) (*connect.Response[apipb.VolumeContentsResponse], error) {
 	return byMember(s.h, func(m *member.Member) (_ *apipb.VolumeContentsResponse, err error) {
 		name := r.Msg.Volume
-		m.DB.View(func(db *pb.State) {
+		m.ViewAfterHandovers(func(db *pb.State) {
 			if db.Volumes[name] == nil {
 				err = connect.NewError(connect.CodeNotFound, catalog.NoSuchVolume.Err(name))
 			} else if state := db.Volumes[name].Status[m.ID.NodeID].GetState(); state != "direct" && state != "redirected" {

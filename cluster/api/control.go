@@ -69,7 +69,7 @@ func (h *API) VmControl(
 // the volume in time, the restart proceeds: the VM's own node may reach it.
 func checkRestart(ctx context.Context, m *member.Member, name string) error {
 	readable := false
-	m.DB.View(func(s *pb.State) {
+	m.ViewAfterHandovers(func(s *pb.State) {
 		g := s.Groups[name]
 		readable = g.GetType() == cluster.TypeVM && g.Desire == pb.Desire_DESIRE_STARTED &&
 			agent.NotDirect(g.Volume, s.Volumes[g.Volume].GetStatus()[m.ID.NodeID].GetState()) == nil

@@ -120,7 +120,7 @@ type storedNeeds struct {
 func readStoredNeeds(ctx context.Context, m *member.Member) (all storedNeeds) {
 	var volumes []string
 	states := map[string]string{}
-	m.DB.View(func(s *pb.State) {
+	m.ViewAfterHandovers(func(s *pb.State) {
 		volumes, _ = depend.Names(s, depend.Volume)
 		for name, v := range s.Volumes {
 			states[name] = v.Status[m.ID.NodeID].GetState()

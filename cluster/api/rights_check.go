@@ -130,7 +130,7 @@ func (c *tagChecker) check(ctx context.Context, request any) error {
 // available. A service, and a VM whose settings cannot be read, have no tags.
 func tagsOf(ctx context.Context, m *member.Member, name string) (each [][]string) {
 	var volumes []string
-	m.DB.View(func(s *pb.State) {
+	m.ViewAfterHandovers(func(s *pb.State) {
 		switch g := s.Groups[name]; {
 		case g.GetType() == cluster.TypeVM:
 			each = [][]string{slices.Clone(g.Tags)}

@@ -24,7 +24,7 @@ func (m *Member) VolumeOf(path string) string { return vm.VolumeOf(m.Server.Opt.
 
 // checkDiskVolume returns why this node cannot put a VM's disk on a volume other than that of its directory.
 func (m *Member) checkDiskVolume(volume string) (err error) {
-	m.DB.View(func(s *pb.State) {
+	m.ViewAfterHandovers(func(s *pb.State) {
 		if _, err = VolumeFor(s, volume); err != nil {
 			return
 		}
@@ -45,7 +45,7 @@ func (m *Member) TakesDisks(volume string) bool { return m.checkDiskVolume(volum
 
 // ReachesDisks refuses an operation on the files of a VM if this node does not reach the volume of one of its annexed disks.
 func (m *Member) ReachesDisks(p vm.Place) (err error) {
-	m.DB.View(func(s *pb.State) {
+	m.ViewAfterHandovers(func(s *pb.State) {
 		for _, d := range p.Annexed() {
 			if v := s.Volumes[m.VolumeOf(d.Path)]; v != nil && err == nil {
 				err = agent.NotDirect(v.Name, v.Status[m.ID.NodeID].GetState())

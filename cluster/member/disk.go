@@ -30,7 +30,7 @@ func (m *Member) AddDisk(ctx context.Context, set *pb.ResourceSet, force bool) (
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	s := m.DB.Clone()
+	s := m.CloneAfterHandovers()
 	var lun *pb.Disk
 	if named := res.Settings["lun"]; named != "" { // by name, ID, serial number or URL
 		if lun, err = DiskNamed(s, named); err != nil {

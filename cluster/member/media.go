@@ -39,7 +39,7 @@ func (m *Member) placeFor(volume string) (agent.MediaPlace, error) {
 		return own, nil
 	}
 	var err error
-	m.DB.View(func(s *pb.State) {
+	m.ViewAfterHandovers(func(s *pb.State) {
 		if volume, err = VolumeFor(s, volume); err == nil {
 			err = agent.NotDirect(volume, s.Volumes[volume].Status[m.ID.NodeID].GetState())
 		}

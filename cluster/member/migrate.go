@@ -30,7 +30,7 @@ const (
 // MoveTarget returns the target and the source of a migration. The target is the named node, or the best one
 // by placement.
 func (m *Member) MoveTarget(name, node string) (to, from uint64, err error) {
-	s := m.DB.Clone()
+	s := m.CloneAfterHandovers()
 	g := s.Groups[name]
 	if g == nil {
 		return 0, 0, rpcerr.NotFound(catalog.NotHighlyAvailable.Err(name))

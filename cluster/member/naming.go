@@ -18,7 +18,7 @@ func (m *Member) MachineNamed(ctx context.Context, name string) string {
 		return name
 	}
 	var volumes []string
-	m.DB.View(func(s *pb.State) {
+	m.ViewAfterHandovers(func(s *pb.State) {
 		for v, of := range s.Volumes {
 			if state := of.Status[m.ID.NodeID].GetState(); state == "direct" || state == "redirected" {
 				volumes = append(volumes, v)

@@ -58,7 +58,7 @@ func (m *Member) ListTrash(ctx context.Context, only string) (all []Trashed, unr
 // CodedListTrash is ListTrash for texts with codes.
 func (m *Member) CodedListTrash(ctx context.Context, only string) (all []Trashed, unreadable []message.Text, err error) {
 	states := map[string]string{}
-	m.DB.View(func(s *pb.State) {
+	m.ViewAfterHandovers(func(s *pb.State) {
 		if only != "" {
 			_, err = VolumeFor(s, only)
 		}

@@ -49,7 +49,7 @@ func (m *Member) Find(name, volume string) (string, error) {
 	}
 	var volumes []string
 	states := map[string]string{}
-	m.DB.View(func(s *pb.State) {
+	m.ViewAfterHandovers(func(s *pb.State) {
 		volumes = slices.Sorted(maps.Keys(s.Volumes))
 		if g := s.Groups[name]; g.GetVolume() != "" { // another volume may hold a copy in progress
 			volumes = []string{g.Volume}

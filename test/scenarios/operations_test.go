@@ -58,6 +58,10 @@ func operationScenarios() []scenario {
 			play: volumeGrown,
 		},
 		{
+			name: "volume-handed-over", story: "the volume's coordinator moves back and forth, and no command that needs the volume fails",
+			nodes: 2, fresh: true, play: volumeHandedOver,
+		},
+		{
 			name: "volume-unmapped", story: "the volume returns freed space to a thin SAN while the VM runs, also after its coordinator is lost",
 			nodes: 2, fresh: true,
 			play: volumeUnmapped,
@@ -110,6 +114,20 @@ func volumeGrown(s *stage.Stage) {
 	})
 	s.Counts()
 	s.Tell("%s", s.Must("s2", "csv", "check", volume))
+}
+
+func volumeHandedOver(s *stage.Stage) {
+	first := showVolume(s, "s1").Coordinator
+	script := fmt.Sprintf(`(for round in $(seq 10); do for to in %s %s; do clusterctl csv move %s --to $to || exit; done; done) >/dev/null &
+		mover=$! status=0
+		while kill -0 $mover 2>/dev/null; do
+			{ clusterctl vm create passing --disk-size 1MiB --memory 32MiB && clusterctl vm delete passing --yes; } >/dev/null || status=1
+		done
+		wait $mover && exit $status`, s.Other(first), first, volume)
+	if out, code := s.Sh("s1", script); code != 0 {
+		s.Fatalf("commands failed during the moves: %s", out)
+	}
+	s.Counts()
 }
 
 func volumeMaintenance(s *stage.Stage) {

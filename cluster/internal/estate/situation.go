@@ -35,7 +35,7 @@ func (h Handlers) observe(ctx context.Context, m *member.Member, name string, ca
 	if s.reading, err = h.Readings.of(ctx, m, s.source, cached); err != nil {
 		return nil, err
 	}
-	s.state = m.DB.Clone()
+	s.state = m.CloneAfterHandovers()
 	s.observeNetworks(m)
 	s.observeVolumes(ctx, m)
 	for group := range s.state.Groups {

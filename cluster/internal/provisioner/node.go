@@ -97,7 +97,7 @@ func (n *Node) Started() bool { return n.Overcommit == "" || !n.Place.GetIfFits(
 
 // VolumeFor returns the named volume, or the only one if the name is empty. This node must have direct access to it.
 func VolumeFor(m *member.Member, named string) (volume string, err error) {
-	m.DB.View(func(s *pb.State) {
+	m.ViewAfterHandovers(func(s *pb.State) {
 		if volume, err = member.VolumeFor(s, named); err == nil {
 			err = agent.NotDirect(volume, s.Volumes[volume].Status[m.ID.NodeID].GetState())
 		}

@@ -59,7 +59,7 @@ func (n *Node) CheckReserved(ctx context.Context, name, uuid string) error {
 // ReplicaStore returns the store with a peer's restore points, and creates it if necessary.
 func ReplicaStore(ctx context.Context, m *member.Member, p *pb.Peer) (*store.Store, error) {
 	var err error
-	m.DB.View(func(s *pb.State) {
+	m.ViewAfterHandovers(func(s *pb.State) {
 		if v := s.Volumes[p.Volume]; v == nil {
 			err = catalog.ReplicaVolumeGone.Err(p.Volume, p.Name, s.Cluster.Name)
 		} else if state := v.Status[m.ID.NodeID].GetState(); state != "redirected" {

@@ -28,7 +28,7 @@ const originTimeout = 10 * time.Second
 // Entries implements provision.Node.
 func (n *Node) Entries(ctx context.Context, name, volume string) []provision.Entry {
 	var others []string
-	n.View(func(s *pb.State) {
+	n.ViewAfterHandovers(func(s *pb.State) {
 		for _, other := range slices.Sorted(maps.Keys(s.Volumes)) {
 			if state := s.Volumes[other].Status[n.ID.NodeID].GetState(); other != volume && (state == "direct" || state == "redirected") {
 				others = append(others, other)

@@ -173,7 +173,7 @@ func needsFormat(s *pb.State) error {
 
 // checkUsable returns why this node cannot move files to or from these volumes.
 func checkUsable(m *member.Member, volumes ...string) (err error) {
-	m.DB.View(func(s *pb.State) {
+	m.ViewAfterHandovers(func(s *pb.State) {
 		for _, name := range volumes {
 			switch v := s.Volumes[name]; {
 			case name == "":
