@@ -25,15 +25,30 @@ const (
 	opRestore = pb.Operation_OPERATION_RESTORE
 )
 
-func allOperations(t *testing.T) []pb.Operation {
-	// No command requests a disk-copy by itself. Its row is tested in package cluster, and by the scenario restore-started.
-	// The same holds for attach, which never ends by itself, and the scenario backup-attach. A verification and an upload touch no VM.
-	// Nor does the drain of a volume. An offline-move is only for VMs that are not highly available.
-	if want := len(pb.Operation_name) - 7; len(operations) != want {
-		t.Fatalf("the test knows %d operations, want %d", len(operations), want)
-	}
-	return slices.Sorted(maps.Keys(operations))
+// unpaired are the operations that the lab does not pair with others.
+var unpaired = []pb.Operation{
+	pb.Operation_OPERATION_UNSPECIFIED,
+	// No command requests the first by itself, and the second never ends by itself. Their rows are tested in package cluster, and by
+	// the scenarios restore-started and backup-attach.
+	pb.Operation_OPERATION_DISK_COPY, pb.Operation_OPERATION_ATTACH,
+	// These touch no VM of the cluster themselves.
+	pb.Operation_OPERATION_VERIFY, pb.Operation_OPERATION_UPLOAD, pb.Operation_OPERATION_VOLUME_DRAIN,
+	pb.Operation_OPERATION_REHEARSAL, pb.Operation_OPERATION_ESTATE_IMPORT,
+	// This is only for VMs that are not highly available.
+	pb.Operation_OPERATION_OFFLINE_MOVE,
 }
+
+// TestEveryOperationIsKnown needs no lab, so that `make test` notices a new operation.
+func TestEveryOperationIsKnown(t *testing.T) {
+	for number, name := range pb.Operation_name {
+		op := pb.Operation(number)
+		if _, paired := operations[op]; paired == slices.Contains(unpaired, op) {
+			t.Errorf("%s must be either in operations or in unpaired", name)
+		}
+	}
+}
+
+func allOperations() []pb.Operation { return slices.Sorted(maps.Keys(operations)) }
 
 // fixtureFor prepares a VM for an operation, and for as many of the other given operations as are compatible.
 func fixtureFor(first operation, others ...operation) fixture {
@@ -120,10 +135,10 @@ type outcome struct {
 
 func TestEveryPair(t *testing.T) {
 	requireLab(t)
-	for _, first := range allOperations(t) {
+	for _, first := range allOperations() {
 		t.Run(cluster.OperationName(first), func(t *testing.T) {
 			var refused []pb.Operation
-			for _, second := range allOperations(t) {
+			for _, second := range allOperations() {
 				switch {
 				case second == opCleanup: // no command requests a cleanup
 				case cluster.OverlapOf(first, second) == cluster.Refused:
@@ -249,7 +264,7 @@ func sharesEffect(o outcome, all []outcome) bool {
 // TestCancel cancels each operation midway.
 func TestCancel(t *testing.T) {
 	requireLab(t)
-	for _, op := range allOperations(t) {
+	for _, op := range allOperations() {
 		if op == opCleanup {
 			continue
 		}
