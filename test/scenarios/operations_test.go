@@ -117,6 +117,8 @@ func volumeGrown(s *stage.Stage) {
 }
 
 func volumeHandedOver(s *stage.Stage) {
+	s.Create()
+	s.Furnish()
 	first := showVolume(s, "s1").Coordinator
 	script := fmt.Sprintf(`(for round in $(seq 10); do for to in %s %s; do clusterctl csv move %s --to $to || exit; done; done) >/dev/null &
 		mover=$! status=0
