@@ -14,7 +14,9 @@ func TestPowerCutWaitsForLateWritesWhereAKeyRemains(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &Agent{Config: Config{DB: replica.New()}, wake: make(chan struct{})}
 		fence := &pb.Fence{Epoch: 1, Disks: []string{"a", "b"}}
-		a.DB.View(func(s *pb.State) { s.Nodes = map[uint64]*pb.Node{2: {State: pb.NodeState_NODE_STATE_DOWN, Fence: fence}} })
+		a.DB.View(func(s *pb.State) {
+			s.Nodes = map[uint64]*pb.Node{2: {State: pb.NodeState_NODE_STATE_DOWN, Fence: fence}}
+		})
 		for i, want := range []time.Duration{lateWriteLimit, 0} {
 			fence.Proofs = append(fence.Proofs, &pb.Proof{Kind: pb.ProofKind_PROOF_KIND_KEYS_REMOVED, Disk: fence.Disks[i]})
 			began := time.Now()
