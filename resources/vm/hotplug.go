@@ -28,7 +28,7 @@ const (
 	whyFixed    = "it was started with the device in a slot that does not support hot-plug"
 	whySilent   = "its QEMU does not respond"
 	whyUsed     = "its guest has not released the device yet"
-	whyOpen     = "its QEMU has not closed the disk's file yet"
+	whyOpen     = "its QEMU has not confirmed that the disk's file is closed"
 	whyLayers   = "a disk that is based on another image cannot be added while it runs"
 	whyNoWindow = "the free slot has no I/O window, which Windows may need for an e1000e"
 	whySATASize = "its guest does not see the new size of a sata disk yet"
