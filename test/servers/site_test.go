@@ -40,7 +40,9 @@ func secondSite(t *testing.T, b *bed) {
 	}
 
 	replicated = app.history()
-	b.s2.run(t, "clusterctl replica sync db && clusterctl replica sync app")
+	if out := b.s2.run(t, "clusterctl replica sync db && clusterctl replica sync app"); strings.Contains(out, "unusable") {
+		t.Error("a replica is unusable after the planned failover")
+	}
 	b.s2.cutPower(t)
 	b.s1.await(t, "clusterctl events | grep 'site-s2 cannot be reached'")
 	b.s1.run(t, "clusterctl replica failover db --force --yes")

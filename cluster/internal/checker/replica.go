@@ -30,6 +30,11 @@ func (c *checker) replicaReports(s *pb.State) (commands []*pb.Command) {
 		if r.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY || r.Point == nil || peer == nil {
 			continue
 		}
+		// After a planned failover, Point is the one that this site has sent last. Until one comes back, a failover would start the
+		// copy that has stayed here, and the replica counts as not checked.
+		if r.LocalNewest && s.Groups[name] != nil {
+			continue
+		}
 		fault, known := c.replicaFault(s, r, peer)
 		found := &pb.ReplicaCheck{Generation: r.Generation}
 		found.Fault, found.CodedFault = messagepb.Split(fault)
