@@ -51,6 +51,10 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	err := func() error {
 		if *inside < 0 {
+			// The first guest downloads the packages of all guests, which the namespaces could not reach.
+			if _, err := guest.Build(ctx, guest.Options{}); err != nil {
+				return err
+			}
 			if err := within(ctx, 0); err != nil {
 				return err
 			}
