@@ -121,14 +121,18 @@ func manyProcesses() map[string]string {
 	return found
 }
 
-// vCPURuns reports whether the first vCPU of a process has used CPU time, which it does not while the VM is paused.
+// vCPURuns reports whether a thread beside the main one has used CPU time, which none does while the VM is paused. The vCPU's thread
+// has no name of its own without QEMU's deprecated option debug-threads.
 func vCPURuns(process string) bool {
-	threads, _ := filepath.Glob(process + "/task/*/stat")
+	threads, _ := filepath.Glob(process + "/task/*")
 	for _, thread := range threads {
-		stat, _ := os.ReadFile(thread)
-		name, rest, _ := strings.Cut(string(stat), ") ")
+		if filepath.Base(thread) == filepath.Base(process) {
+			continue
+		}
+		stat, _ := os.ReadFile(filepath.Join(thread, "stat"))
+		_, rest, _ := strings.Cut(string(stat), ") ")
 		const utime = 11 // its place after the name, in ticks of 10 ms (proc_pid_stat(5))
-		if fields := strings.Fields(rest); strings.Contains(name, "(CPU 0/") && len(fields) > utime && fields[utime] != "0" {
+		if fields := strings.Fields(rest); len(fields) > utime && fields[utime] != "0" {
 			return true
 		}
 	}
