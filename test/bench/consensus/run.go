@@ -168,8 +168,8 @@ func (b *bench) quorateLeader(ctx context.Context) (string, error) {
 		return "", err
 	}
 	for _, n := range status.Nodes {
-		if n.State != "up" {
-			return "", fmt.Errorf("%s is %s", n.Name, n.State)
+		if err := b.RequireUp(ctx, n.Name, n.State); err != nil {
+			return "", err
 		}
 	}
 	if status.Stale || quorum.Leader == "" {

@@ -142,12 +142,8 @@ func (q *quorate) running(ctx context.Context) (string, error) {
 		return "", err
 	}
 	for _, n := range s.Nodes {
-		if n.State == "quarantined" { // the benchmark failed this node on purpose
-			_, err := q.Exec(ctx, "s1", "clusterctl", "node", "quarantine", "clear", n.Name)
-			return "", fmt.Errorf("%s was quarantined: %w", n.Name, err)
-		}
-		if n.State != "up" {
-			return "", fmt.Errorf("%s is %s", n.Name, n.State)
+		if err := q.RequireUp(ctx, n.Name, n.State); err != nil {
+			return "", err
 		}
 	}
 	if s.Stale || s.Quorum.State != "ok" {

@@ -66,6 +66,18 @@ func (b *Bed) Found(ctx context.Context, sensitivity string) error {
 	return err
 }
 
+// RequireUp returns an error unless a node's state is up. It clears a quarantine, so that a later poll succeeds: a benchmark fails the
+// same node repeatedly on purpose.
+func (b *Bed) RequireUp(ctx context.Context, node, state string) (err error) {
+	if state == "up" {
+		return nil
+	}
+	if state == "quarantined" {
+		_, err = b.Exec(ctx, "s1", "clusterctl", "node", "quarantine", "clear", node)
+	}
+	return errors.Join(fmt.Errorf("%s is %s", node, state), err)
+}
+
 // Exec runs a command on a node and returns its output.
 func (b *Bed) Exec(ctx context.Context, node string, argv ...string) ([]byte, error) {
 	var out, errs bytes.Buffer
