@@ -214,6 +214,7 @@ bench: lab-deps build ## benchmarks against the alternatives
 	$(BIN)/bench-volume
 	$(GO) run ./test/bench/takeover
 	$(GO) run ./test/bench/migration
+	test/newer-qemu $(GO) run ./test/bench/migration -pauses 15
 	$(GO) build -o $(BIN)/ ./test/bench/consensus
 	$(BIN)/consensus
 	GOGC=400 $(GO) test -run '^$$' -bench Commit -benchtime 2s ./cluster/consensus
@@ -224,6 +225,7 @@ bench: lab-deps build ## benchmarks against the alternatives
 	$(GO) run ./test/bench/backup
 	$(GO) build -o $(BIN)/bench-restore ./test/bench/restore
 	$(BIN)/bench-restore
+	$(GO) test -run '^$$' -bench GuestReads ./cluster/internal/fill
 	$(GO) test -run '^$$' -bench Balance ./cluster
 	$(GO) test -run '^$$' -bench Search -benchtime 3x -timeout 30m -v ./cluster/internal/record
 
