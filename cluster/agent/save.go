@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"path/filepath"
 	"strings"
 	"time"
@@ -296,7 +297,7 @@ func (a *Agent) commitResume(ctx context.Context, act cluster.StartMachine, atte
 	return err
 }
 
-// clearStates removes the files left by crashed saves of a VM.
+// clearStates removes the files left by crashed saves of a VM, and by interrupted discards.
 func (a *Agent) clearStates(folder, name string) {
 	a.ReportJob("removing old saved states of "+name, name, a.SweepStates(folder, name))
 }
@@ -312,5 +313,28 @@ func (a *Agent) SweepStates(folder, name string) error {
 	if last == 0 {
 		return nil
 	}
-	return a.World.Machines.SweepStates(folder, keep, last)
+	return errors.Join(a.World.Machines.SweepStates(folder, keep, last), a.sweepRevertState(folder, name))
+}
+
+// sweepRevertState removes the memory that the last revert has provided, unless the VM is still to resume from it.
+// The file's number comes from the directory's own index, so it is never that of a checkpoint in that directory.
+func (a *Agent) sweepRevertState(folder, name string) error {
+	index, err := a.Checkpoints.Folders.Index(a.Ctx, folder)
+	revert := index.GetReverted()
+	if err != nil || revert == 0 {
+		return nil //nolint:nilerr // the VM's start reports an unreadable index
+	}
+	var obsolete bool
+	a.DB.View(func(s *pb.State) {
+		g := s.Groups[name]
+		// A replica that lacks this revert cannot tell whether its memory is needed.
+		obsolete = g == nil || g.Checkpoints.GetReverted() == revert && g.Saved.GetRevert() != revert
+	})
+	if !obsolete {
+		return nil
+	}
+	if err := a.World.Machines.RemoveState(overlay.StatePath(folder, revert)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
