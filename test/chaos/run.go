@@ -197,6 +197,9 @@ func (r *run) playRound(ctx context.Context, round uint64) {
 	if r.check(ctx, "cannot-be-read", func(ctx context.Context) (err error) { after, err = r.readFacts(ctx); return err }) {
 		r.report(r.history.judgeEffects(before, after, forked))
 	}
+	if forked[vmID(r.replicated)] { // a replicated VM cannot be deleted
+		r.check(ctx, "replication-stays", r.endReplication)
+	}
 	r.check(ctx, "cannot-be-deleted", func(ctx context.Context) error { return r.deleteVMs(ctx, forked) })
 	r.check(ctx, "does-not-run", r.startAll)
 	r.check(ctx, "verdict-untrue", func(ctx context.Context) error { return r.tryVerdict(ctx, random(r.admins+1)) })
