@@ -192,8 +192,19 @@ func revertToCheckpoints(s *stage.Stage) {
 		s.Fatalf("checkpoints after the VM was added again = %+v, %v, want 2", l, err)
 	}
 	hasItsRecords(s, disks)
+
+	// The memory of a revert outlives its checkpoint, until it is discarded.
+	s.Must("s1", "checkpoint", "revert", stage.Machine, "running", "--yes", "--stay-off")
 	s.Tell("%s", s.Must("s2", "checkpoint", "delete", stage.Machine, "--all"))
 	if l, err := checkpointsOn(s, "s1"); err != nil || len(l.Checkpoints) != 0 {
 		s.Fatalf("checkpoints after delete --all = %+v, %v, want none", l, err)
+	}
+	list := "ls /ClusterStorage/" + volume + "/" + stage.Machine + "/checkpoints"
+	if files := s.MustSh("s1", list); !strings.Contains(files, ".state") {
+		s.Fatalf("the checkpoint files of the saved VM are %q, want its memory among them", files)
+	}
+	s.Must("s1", "vm", "discard-state", stage.Machine, "--yes")
+	if files := s.MustSh("s1", list); strings.TrimSpace(files) != "index.json" {
+		s.Fatalf("the checkpoint files after discard-state are %q, want only the index", files)
 	}
 }
