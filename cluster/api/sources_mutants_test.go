@@ -35,3 +35,18 @@ func TestMutantsAreCaught(t *testing.T) {
 		}
 	}
 }
+
+func TestMutantsAreCaughtByARemoval(t *testing.T) {
+	skipWithoutQEMUImg(t)
+	t.Cleanup(func() { mutant.Alive = "" })
+	mutant.Alive = "origin is not pinned"
+	for _, s := range sourcesThatKeepNeedingAPoint() {
+		t.Run(s.name, func(t *testing.T) {
+			err := atEachStep(t, s, removePointAt)
+			if err == nil {
+				t.Fatal("no removal has caught the mutant")
+			}
+			t.Logf("caught: %v", err)
+		})
+	}
+}

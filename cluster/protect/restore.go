@@ -144,7 +144,11 @@ func (s *restoration) Plan(ctx context.Context, target provision.Target) (plan p
 	if err := r.checkPlace(s.from, s.request, s.to); err != nil {
 		return plan, err
 	}
-	return r.describeRestore(ctx, s.from, s.to)
+	plan, err = r.describeRestore(ctx, s.from, s.to)
+	if s.request.Start != nil {
+		plan.CopiedFrom = r.fillSource()
+	}
+	return plan, err
 }
 
 // Build implements provision.Source.

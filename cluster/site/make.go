@@ -131,6 +131,7 @@ func (k *vmBuilder) planFor(ctx context.Context, p vm.FromPoint, point protectio
 		IfShared: catalog.RemoveOtherVMAdvice.With(),
 	}
 	if err == nil && k.early != nil {
+		plan.CopiedFrom = k.fillSource(point)
 		plan.Bytes, err = k.store.DataSize(ctx, store.Reading{Machine: point.Machine, ID: point.ID})
 	}
 	return plan, err
@@ -138,8 +139,11 @@ func (k *vmBuilder) planFor(ctx context.Context, p vm.FromPoint, point protectio
 
 // build creates a VM from a restore point. Its task can be cancelled until the disks are copied or staged.
 func (k *vmBuilder) build(ctx context.Context, p vm.FromPoint, point protection.Point, commit func() error) error {
-	origin := &pb.FillSource{Peer: k.peer.Name, Directory: point.Machine, Point: point.ID}
-	return provisioner.BuildFromPoint(ctx, k.m, p, origin, k.early, commit)
+	return provisioner.BuildFromPoint(ctx, k.m, p, k.fillSource(point), k.early, commit)
+}
+
+func (k *vmBuilder) fillSource(point protection.Point) *pb.FillSource {
+	return &pb.FillSource{Peer: k.peer.Name, Directory: point.Machine, Point: point.ID}
 }
 
 // node returns the provision.Node for a VM.

@@ -300,6 +300,8 @@ var (
 		"{origin} has {bytes:MiB} MiB of data, and {volume} has {free:MiB} MiB free, so nothing was changed: {if_full}")
 	IncompleteCopyWithoutSource = phrase("incomplete-copy-without-source",
 		"{vm} cannot run, so nothing was changed: its disks were not completely copied when it left the cluster, and {cause}")
+	DisksLostTheirSource = phrase("disks-lost-their-source",
+		"the disks of {vm} cannot be copied, so nothing was changed: {cause}")
 	CopyBeginsAtNextStart = phrase("copy-begins-at-next-start",
 		"the copy of the disks of {vm} begins only with its next start: {cause}")
 	MovedDuringRestore = phrase("moved-during-restore",

@@ -31,6 +31,9 @@ func (p *procedure) checkSource(ctx context.Context, source Source) error {
 			return err
 		}
 	}
+	if err := p.pin(ctx, plan.CopiedFrom); err != nil {
+		return rpcerr.Refused(catalog.DisksLostTheirSource.Err(p.Name, err))
+	}
 	return p.checkSpace(plan)
 }
 
@@ -76,12 +79,26 @@ func (p *procedure) checkpointsIn(ctx context.Context, folder string) *pb.Checkp
 
 // checkOrigin refuses a VM whose disks can never be completed. Nothing holds a restore point for a VM outside the cluster.
 func (p *procedure) checkOrigin(ctx context.Context, checkpoints *pb.Checkpoints) error {
-	origin := checkpoints.GetFill().GetSource()
-	if origin == nil || p.OriginFollows {
+	if p.OriginFollows {
 		return nil
 	}
-	if err := p.node.CheckOrigin(ctx, origin); err != nil {
+	if err := p.pin(ctx, checkpoints.GetFill().GetSource()); err != nil {
 		return rpcerr.Refused(catalog.IncompleteCopyWithoutSource.Err(p.Name, err))
 	}
 	return nil
+}
+
+// pin keeps an origin, which may be nil, until the procedure ends. The database holds it only from the step that adds the VM, and a
+// removal that has asked the database just before may still be on its way to the store.
+func (p *procedure) pin(ctx context.Context, origin *pb.FillSource) (err error) {
+	if origin != nil && !mutant.On("origin is not pinned") {
+		p.unpinOrigin, err = p.node.PinOrigin(ctx, origin)
+	}
+	return err
+}
+
+func (p *procedure) unpin() {
+	if p.unpinOrigin != nil {
+		p.unpinOrigin()
+	}
 }

@@ -14,6 +14,7 @@ import (
 // uses only Name, OriginFollows and Start of the request. locate is called under the claim, and returns the VM's volume.
 func Add(ctx context.Context, n Node, r Request, locate func() (volume string, err error)) Result {
 	p := procedure{node: n, Request: r}
+	defer p.unpin()
 	p.HighlyAvailable = true
 	volume := ""
 	n.View(func(s *pb.State) { volume = s.Groups[p.Name].GetVolume() })

@@ -48,8 +48,9 @@ type Storage interface {
 	Displace(old Target) (cleanUp func(context.Context) error, err error)
 	// Checkpoints returns the list of checkpoints in a directory, or nil.
 	Checkpoints(ctx context.Context, folder string) (*pb.Checkpoints, error)
-	// CheckOrigin returns an error if the origin of incomplete disks is known to be gone. One that does not respond is not gone.
-	CheckOrigin(ctx context.Context, origin *pb.FillSource) error
+	// PinOrigin returns an error if the origin of incomplete disks is known to be gone. One that does not respond is not gone. A
+	// restore point that responds cannot be removed until unpin is called. unpin is nil if nothing was pinned.
+	PinOrigin(ctx context.Context, origin *pb.FillSource) (unpin func(), err error)
 }
 
 // Entry is a file or directory at the top of a volume.

@@ -5,7 +5,7 @@
 //
 //  1. check the name, so that no claim interrupts a backup in vain
 //  2. claim the name, and check it again
-//  3. check the identity, the space, and that disks which are incomplete still have their origin
+//  3. check the identity, the space, and that disks which are incomplete still have their origin, which is pinned from here on
 //  4. have the source build the directory under a hidden name
 //  5. commit the claim, after which the source gives the directory its name
 //  6. clean up after the VM that was replaced
@@ -86,6 +86,8 @@ type Plan struct {
 	IfFull message.Text
 	// Existing is the directory that Build only moves, if there is one. Its disks may be incomplete.
 	Existing string
+	// CopiedFrom is the restore point from which the disks of a new directory are copied only after the VM has appeared, or nil.
+	CopiedFrom *pb.FillSource
 }
 
 // Result reports on a VM that is on its volume.
@@ -111,6 +113,7 @@ func Message(err error) message.Text {
 // Check returns the refusal that Run would get at this moment. It claims and changes nothing.
 func Check(ctx context.Context, n Node, r Request, source Source) error {
 	p := procedure{node: n, Request: r}
+	defer p.unpin()
 	if err := p.checkName(ctx); err != nil {
 		return err
 	}
@@ -120,6 +123,7 @@ func Check(ctx context.Context, n Node, r Request, source Source) error {
 // Run puts the VM of a source on a volume.
 func Run(ctx context.Context, n Node, r Request, source Source) (Result, error) {
 	p := procedure{node: n, Request: r}
+	defer p.unpin()
 	if err := p.checkName(ctx); err != nil {
 		return Result{}, err
 	}
@@ -157,6 +161,8 @@ type procedure struct {
 	target  Target
 	// cleanUp is from Node.Displace, if a VM is replaced.
 	cleanUp func(context.Context) error
+	// unpinOrigin is from Node.PinOrigin, if the disks are incomplete.
+	unpinOrigin func()
 	// adopted is true if the database has got a list of checkpoints.
 	adopted bool
 	result  Result

@@ -85,3 +85,19 @@ func TestPointThatIsBeingReadIsNotRemoved(t *testing.T) {
 	g.restores("b")
 	must(t, otherNode.Remove(t.Context(), name, "b"))
 }
+
+func TestPinnedPointIsNotRemoved(t *testing.T) {
+	g := newTarget(t)
+	g.chain()
+	otherNode := store.New(store.Options{Dir: g.dir})
+	pin, err := g.Pin(t.Context(), name, "b")
+	must(t, err)
+	if err := otherNode.Remove(t.Context(), name, "a", "b"); !errors.Is(err, store.ErrInUse) || g.inventory() != "b c d" {
+		t.Errorf("removing a and the pinned b: %v, and the target lists %q, want ErrInUse and b c d", err, g.inventory())
+	}
+	must(t, pin.Close())
+	must(t, otherNode.Remove(t.Context(), name, "b"))
+	if _, err := g.Pin(t.Context(), name, "b"); !errors.Is(err, store.ErrNotFound) {
+		t.Errorf("pinning the removed b: %v, want ErrNotFound", err)
+	}
+}

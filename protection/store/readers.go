@@ -1,14 +1,18 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"quorate/protection"
 )
 
 // Readers of a restore point hold a shared lock on its archive of small files, which no merge replaces. The
@@ -16,6 +20,28 @@ import (
 
 // lockRetry is how often a reader tries to get the lock.
 const lockRetry = 50 * time.Millisecond
+
+// Pin prevents the removal of a restore point until Close, as a reader does. It reads no data, so it needs no key.
+func (s *Store) Pin(ctx context.Context, machine, id string) (io.Closer, error) {
+	if err := protection.CheckID(id); err != nil {
+		return nil, err
+	}
+	return runJob(ctx, s, Pace{}, func(j *job) (io.Closer, error) {
+		d, err := s.openMachine(machine)
+		if err != nil {
+			return nil, err
+		}
+		defer d.Close()
+		locked := &chains{job: j, dir: d}
+		if err = locked.lockForReading(id); err == nil {
+			_, err = d.point(id)
+		}
+		if err != nil {
+			return nil, errors.Join(err, locked.Close())
+		}
+		return &locked.openFiles, nil
+	}, func(late io.Closer) { _ = late.Close() })
+}
 
 // openSmallFiles returns nil if the restore point has no such archive, because there is then nothing to read.
 func (d dir) openSmallFiles(id string, flags int) (*os.File, error) {

@@ -91,7 +91,9 @@ func (p *provisioning) Checkpoints(ctx context.Context, folder string) (*pb.Chec
 	return folders{p.c}.Index(ctx, folder)
 }
 
-func (*provisioning) CheckOrigin(context.Context, *pb.FillSource) error { return nil }
+func (*provisioning) PinOrigin(context.Context, *pb.FillSource) (func(), error) {
+	return func() {}, nil
+}
 
 // builder is a provision.Source that has nothing to plan.
 type builder func(ctx context.Context, to provision.Target, commit func() error) error

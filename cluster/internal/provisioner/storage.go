@@ -3,6 +3,7 @@ package provisioner
 import (
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"os"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"quorate/protection/store"
 	"quorate/resources"
 	"quorate/resources/vm"
+	"quorate/resources/vm/hostfile"
 )
 
 // originTimeout is how long the origin of incomplete disks may take to respond. A VM is accepted without the response, and its
@@ -86,29 +88,39 @@ func (n *Node) Checkpoints(ctx context.Context, folder string) (*pb.Checkpoints,
 	return n.Member.Checkpoints.Folders.Index(ctx, folder)
 }
 
-// CheckOrigin implements provision.Node.
-func (n *Node) CheckOrigin(ctx context.Context, origin *pb.FillSource) error {
+// PinOrigin implements provision.Node.
+func (n *Node) PinOrigin(ctx context.Context, origin *pb.FillSource) (unpin func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, originTimeout)
 	defer cancel()
 	if origin.Import != nil {
-		return n.checkImportedFiles(ctx, origin.Import)
+		return nil, n.checkImportedFiles(ctx, origin.Import)
 	}
 	known := false
 	n.View(func(s *pb.State) { known = s.BackupTargets[origin.Target] != nil || s.Peers[origin.Peer] != nil })
 	if !known {
-		return catalog.FillSourceRemoved.Err(origin.Target, origin.Peer)
+		return nil, catalog.FillSourceRemoved.Err(origin.Target, origin.Peer)
 	}
+	var pin io.Closer
 	st, err := fill.StoreOf(ctx, n.DB, n.Server.Opt, origin)
 	if err == nil {
-		_, err = st.Point(ctx, origin.Directory, origin.Point)
+		pin, err = st.Pin(ctx, origin.Directory, origin.Point)
 	}
-	if !errors.Is(err, store.ErrNotFound) {
-		return nil
+	switch {
+	case err == nil:
+		return func() { closePin(pin) }, nil
+	case !errors.Is(err, store.ErrNotFound):
+		return nil, nil
+	case origin.Peer != "":
+		return nil, catalog.ReplicaPointGone.Err(origin.Point, origin.Peer, origin.Directory)
 	}
-	if origin.Peer != "" {
-		return catalog.ReplicaPointGone.Err(origin.Point, origin.Peer, origin.Directory)
-	}
-	return catalog.BackupPointGone.Err(origin.Point, origin.Target)
+	return nil, catalog.BackupPointGone.Err(origin.Point, origin.Target)
+}
+
+// closePin waits only for originTimeout, because closing a file of a share that hangs may hang too.
+func closePin(pin io.Closer) {
+	ctx, cancel := context.WithTimeout(context.Background(), originTimeout)
+	defer cancel()
+	_, _ = hostfile.Await(ctx, func() (struct{}, error) { return struct{}{}, pin.Close() }, nil) // nothing was written
 }
 
 // checkImportedFiles checks only files that this node has to read by itself, and without ssh.
