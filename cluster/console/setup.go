@@ -200,7 +200,7 @@ func (q *setupRequest) showForm(w http.ResponseWriter, r *http.Request, at int, 
 
 // start begins the work of a step, and leads to the page that shows its progress or its result.
 func (q *setupRequest) start(w http.ResponseWriter, r *http.Request, at int, work setupWork) {
-	task := q.c.setup.begin(setupSteps[at].name, q.in, work)
+	task := q.c.setup.begin(q.c.Log, setupSteps[at].name, q.in, work)
 	select {
 	case <-task.done:
 	case <-time.After(quickStep):

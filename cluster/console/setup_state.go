@@ -137,7 +137,7 @@ type setupWork func(ctx context.Context, tell func(i18n.Phrase)) (setupOutcome, 
 const setupTime = 2 * time.Hour
 
 // begin starts work, unless a task is running, and returns the task that runs.
-func (s *setup) begin(step string, in ui.Input, work setupWork) *setupTask {
+func (s *setup) begin(log *zap.Logger, step string, in ui.Input, work setupWork) *setupTask {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.task != nil && !s.task.hasEnded() {
@@ -147,6 +147,7 @@ func (s *setup) begin(step string, in ui.Input, work setupWork) *setupTask {
 	s.task = t
 	go func() {
 		defer close(t.done)
+		defer ui.Recover(log, &t.err)
 		ctx, cancel := context.WithTimeout(context.Background(), setupTime)
 		defer cancel()
 		t.end, t.err = work(ctx, t.tell)

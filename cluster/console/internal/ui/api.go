@@ -157,7 +157,7 @@ func (s *Server) TransportOf(u User) *http.Client {
 		}
 		return u.Caller(), nil
 	}
-	return &http.Client{Transport: local{access.Guard(s.Services(), who)}}
+	return &http.Client{Transport: local{handler: access.Guard(s.Services(), who), log: s.Log}}
 }
 
 // Message unwraps an API response.

@@ -58,25 +58,29 @@ type Reading[T any] struct {
 // one type.
 func Cached[T any](s *Server, u User, name string, fetch func(context.Context, Service) (T, error)) Reading[T] {
 	key := cacheKey{result: reflect.TypeFor[T](), name: u.rightsKey() + name}
-	r := s.cache.get(key, func(ctx context.Context) (any, error) { return fetch(ctx, s.Client(u)) })
-	value, _ := r.Value.(T) // the zero value before the first result
-	return Reading[T]{value, r.Err, r.Known, r.Late}
+	return readCache(s, key, func(ctx context.Context) (T, error) { return fetch(ctx, s.Client(u)) })
 }
 
 // CachedCostly is Cached for a costly fetch.
 func CachedCostly[T any](s *Server, u User, name string, fetch func(context.Context) (T, error)) Reading[T] {
 	key := cacheKey{result: reflect.TypeFor[T](), name: u.rightsKey() + name, costly: true}
-	r := s.cache.get(key, func(ctx context.Context) (any, error) { return fetch(ctx) })
-	value, _ := r.Value.(T) // the zero value before the first result
-	return Reading[T]{value, r.Err, r.Known, r.Late}
+	return readCache(s, key, fetch)
 }
 
 // CachedForAll returns the latest result of a costly fetch that all users share, or the zero value if there is none. The caller
 // must show only the part that its user may see.
 func CachedForAll[T any](s *Server, fetch func(context.Context) T) T {
-	r := s.cache.get(cacheKey{result: reflect.TypeFor[T](), costly: true}, func(ctx context.Context) (any, error) { return fetch(ctx), nil })
+	key := cacheKey{result: reflect.TypeFor[T](), costly: true}
+	return readCache(s, key, func(ctx context.Context) (T, error) { return fetch(ctx), nil }).Value
+}
+
+func readCache[T any](s *Server, key cacheKey, fetch func(context.Context) (T, error)) Reading[T] {
+	r := s.cache.get(key, func(ctx context.Context) (_ any, err error) {
+		defer Recover(s.Log, &err)
+		return fetch(ctx)
+	})
 	value, _ := r.Value.(T) // the zero value before the first result
-	return value
+	return Reading[T]{value, r.Err, r.Known, r.Late}
 }
 
 func (c *cache) get(key cacheKey, fetch func(context.Context) (any, error)) Reading[any] {

@@ -75,6 +75,7 @@ func (s *Server) updates(w http.ResponseWriter, r *http.Request, u User) {
 // is over, or the user is revoked.
 func (s *Server) follow(ctx context.Context, r *http.Request, u User, at *url.URL, changes chan<- string) {
 	defer close(changes)
+	defer Recover(s.Log, nil)
 	tick := time.NewTicker(LiveInterval)
 	defer tick.Stop()
 	sent := map[string]string{} // by the event's header

@@ -6,11 +6,24 @@ import (
 	"io"
 	"net/http"
 	"sync"
+
+	"connectrpc.com/connect"
+	"go.uber.org/zap"
 )
 
 // local is a transport to a handler in this process. It is full duplex and reports HTTP/2, which Connect
 // requires for bidirectional streams.
-type local struct{ handler http.Handler }
+type local struct {
+	handler http.Handler
+	log     *zap.Logger
+}
+
+// serve returns an error only if the handler panics.
+func (t local) serve(w http.ResponseWriter, r *http.Request) (err error) {
+	defer Recover(t.log, &err)
+	t.handler.ServeHTTP(w, r)
+	return nil
+}
 
 // RoundTrip implements http.RoundTripper.
 func (t local) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -31,7 +44,9 @@ func (t local) RoundTrip(r *http.Request) (*http.Response, error) {
 		defer q.Body.Close()
 		// When the caller cancels, unblock a handler that is reading the request or writing the response.
 		defer context.AfterFunc(ctx, func() { _ = q.Body.Close(); _ = in.CloseWithError(context.Cause(ctx)) })()
-		t.handler.ServeHTTP(a, q)
+		if err := t.serve(a, q); err != nil {
+			a.abort(connect.NewError(connect.CodeInternal, err))
+		}
 	}()
 	select {
 	case <-a.begun:
@@ -39,6 +54,9 @@ func (t local) RoundTrip(r *http.Request) (*http.Response, error) {
 		cancel()
 		_ = in.CloseWithError(context.Cause(r.Context()))
 		return nil, context.Cause(r.Context())
+	}
+	if a.fault != nil {
+		return nil, a.fault
 	}
 	return &http.Response{
 		StatusCode: a.status, Status: http.StatusText(a.status), Header: a.sent, Request: r, ContentLength: -1,
@@ -62,9 +80,10 @@ func (r readCloser) Close() error {
 type reply struct {
 	header, sent http.Header
 	status       int
+	fault        error
 	in           *io.PipeWriter
 	once         sync.Once
-	begun        chan struct{} // closed when status and sent are set
+	begun        chan struct{} // closed when status and sent are set, or else fault
 }
 
 func (a *reply) Header() http.Header { return a.header }
@@ -72,6 +91,15 @@ func (a *reply) Header() http.Header { return a.header }
 func (a *reply) begin(status int) {
 	a.once.Do(func() {
 		a.status, a.sent = status, a.header.Clone()
+		close(a.begun)
+	})
+}
+
+// abort fails the call, so that its caller does not take an incomplete response for a whole one.
+func (a *reply) abort(fault error) {
+	_ = a.in.CloseWithError(fault)
+	a.once.Do(func() {
+		a.fault = fault
 		close(a.begun)
 	})
 }

@@ -28,7 +28,7 @@ func TestCallsWithinTheProcessEndWithTheirCaller(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		transport := local{http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		transport := local{handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			defer close(ended)
 			w.WriteHeader(http.StatusOK)
 			handler(w, r)

@@ -136,7 +136,10 @@ func (s *Server) Record(ctx context.Context) {
 		limited, cancel := context.WithTimeout(ctx, ViewTime)
 		for _, x := range s.sections {
 			if x.Sample != nil {
-				sampling.Go(func() { x.Sample(limited, s, time.Now()) })
+				sampling.Go(func() {
+					defer Recover(s.Log, nil)
+					x.Sample(limited, s, time.Now())
+				})
 			}
 		}
 		sampling.Wait()

@@ -24,7 +24,8 @@ func submissionID(user, form string) string {
 }
 
 // once runs the work of a job, unless a node has already begun its form.
-func (s *Server) once(ctx context.Context, j *job, u User, do Work) (Outcome, error) {
+func (s *Server) once(ctx context.Context, j *job, u User, do Work) (_ Outcome, err error) {
+	defer Recover(s.Log, &err)
 	if s.Submissions != nil && !s.Submissions.Begin(ctx, &pb.Submission{Id: submissionID(j.user, j.ID), Node: s.Node}) {
 		return Outcome{}, errSubmitted
 	}

@@ -109,8 +109,12 @@ func (f selectionForm) prepare(a ui.Request, in ui.Input) (ui.Plan, error) {
 			if s.run == nil {
 				continue
 			}
+			run := func() (_ string, err error) {
+				defer ui.Recover(a.Server.Log, &err)
+				return s.run(ctx, api)
+			}
 			workers.Go(func() (err error) {
-				if results[i].Text, err = s.run(ctx, api); err != nil {
+				if results[i].Text, err = run(); err != nil {
 					failed.Add(1)
 					results[i].Text = a.T("This has failed: %s", err)
 				}
