@@ -30,6 +30,8 @@ type Caller struct {
 	User string // the name of a Reader, an Operator or an Administrator
 	// For is the user on whose behalf a Node forwards the request, or empty.
 	For string
+	// ForUser means that For has only the rights of a user. Its name does not say so: root has the same one in the web console.
+	ForUser bool
 	// Certificate is the certificate that a Reader, an Operator or an Administrator presented.
 	Certificate *x509.Certificate
 	// Grants are the roles that a user has for the VMs with certain tags, in addition to Role.

@@ -37,6 +37,7 @@ func Guard(services http.Handler, who func(*http.Request) (Caller, error)) http.
 		}
 		if caller.Role == Node {
 			caller.For = passedOnFor(r.Header)
+			caller.ForUser = r.Header.Get(userHeader) != ""
 			caller.Owner = r.Header.Get(ownerHeader) != ""
 		}
 		services.ServeHTTP(w, r.WithContext(withCaller(r.Context(), caller)))

@@ -50,7 +50,7 @@ func (h *API) askedByRoot(ctx context.Context) (is bool) {
 	}
 	node, named := strings.CutPrefix(caller.For, "root@")
 	m := h.current()
-	if caller.Role != access.Node || !named || m == nil {
+	if caller.Role != access.Node || !named || caller.ForUser || m == nil {
 		return caller.Role == access.Root
 	}
 	m.DB.View(func(s *pb.State) { is = s.Nodes[caller.Node].GetName() == node })
