@@ -23,6 +23,8 @@ func (m *part) recordMembership() record.Membership {
 func (m *part) recordPeer(node uint64) (record.Peer, func()) {
 	var client *http.Client
 	var url string
+	// Only a flood of calls makes responses large enough for compression, which then takes the CPU time that the calls need.
+	uncompressed := connect.WithAcceptCompression("gzip", nil, nil)
 	disconnect := func() {
 		if client != nil {
 			client.CloseIdleConnections()
@@ -35,7 +37,7 @@ func (m *part) recordPeer(node uint64) (record.Peer, func()) {
 				return nil, err
 			}
 		}
-		res, err := apipbconnect.NewRecordServiceClient(client, url).RecordCopy(ctx, connect.NewRequest(r))
+		res, err := apipbconnect.NewRecordServiceClient(client, url, uncompressed).RecordCopy(ctx, connect.NewRequest(r))
 		if err != nil {
 			disconnect()
 			return nil, err

@@ -31,7 +31,8 @@ func (m *part) HTTPTo(id uint64) (*http.Client, string, error) {
 		return nil, "", rpcerr.NotFound(catalog.NodeUnknown.Err(id))
 	}
 	t := &http.Transport{
-		ForceAttemptHTTP2: true,
+		ForceAttemptHTTP2:  true,
+		DisableCompression: true, // Connect negotiates it for each client
 		DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			var errs []error
 			for _, addr := range addrs {

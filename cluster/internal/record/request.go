@@ -50,6 +50,10 @@ const typedIntoVM = "quorate.api.v1.VmSendKeysRequest.keys"
 var embeddedSecrets = regexp.MustCompile(`(://)[^/\s]+(@)|(,[0-9a-fA-F]{64},)[\w-]+|(PRIVATE KEY-----)(?s:.*)`)
 
 func hideEmbedded(text string) string {
+	// Each alternative of the expression needs one of these. It has no literal prefix, so it is tried at each byte, which is slow.
+	if !strings.ContainsAny(text, "@,") && !strings.Contains(text, "PRIVATE KEY") {
+		return text
+	}
 	return embeddedSecrets.ReplaceAllString(text, "${1}${3}${4}"+secret.Hidden+"${2}")
 }
 
