@@ -81,7 +81,7 @@ func (c *chains) excludeReaders(id string) error {
 	}
 	c.openFiles = append(c.openFiles, f)
 	if err = tryLock(f, unix.LOCK_EX); errors.Is(err, unix.EWOULDBLOCK) {
-		return fmt.Errorf("%w: a restore, verification or export uses %s", ErrInUse, id)
+		return fmt.Errorf("%w: a restore, verification or export uses %s; repeat the removal when it has ended", ErrInUse, id)
 	}
 	return err
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
@@ -109,6 +111,7 @@ func (n *Node) PinOrigin(ctx context.Context, origin *pb.FillSource) (unpin func
 	case err == nil:
 		return func() { closePin(pin) }, nil
 	case !errors.Is(err, store.ErrNotFound):
+		n.Log.Warn("cannot pin the restore point of a new VM", zap.String("point", origin.Point), zap.Error(err))
 		return nil, nil
 	case origin.Peer != "":
 		return nil, catalog.ReplicaPointGone.Err(origin.Point, origin.Peer, origin.Directory)
