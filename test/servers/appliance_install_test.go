@@ -143,10 +143,34 @@ func (s *server) attachVolume(t *testing.T) (detach func()) {
 	}
 }
 
-// reinstall types on the serial console of s2, which boots from USB, and keeps its identity.
 func reinstall(t *testing.T, b *bed) {
 	app := b.needAppliances(t)
 	before := b.s2.lastingState(t)
+	b.reinstallS2(t)
+	b.s2.wantLastingState(t, before)
+	b.startOn(t, "app", b.s2)
+	app.check(t, b.s1, 1)
+}
+
+// destroyedLogs erases all superblocks of the file system of the logs, and follows the remedy.
+func destroyedLogs(t *testing.T, b *bed) {
+	b.needAppliances(t)
+	b.s2.run(t, `systemctl stop quorate-drain clusterd noded; sync
+echo u >/proc/sysrq-trigger
+until grep -q '^/dev/md1 .* ext4 ro' /proc/mounts; do sleep 0.1; done
+for block in $(dumpe2fs /dev/md1 | sed -n 's/.* superblock at \([0-9]*\).*/\1/p'); do
+	dd if=/dev/zero of=/dev/md1 bs=4k seek=$block count=1 conv=fsync
+done`)
+	b.s2.cutPower(t)
+	b.boot(t, b.s2)
+	b.awaitHealthy(t)
+	b.s1.await(t, "clusterctl status -o json | grep 'keep its identity'")
+	b.reinstallS2(t)
+	b.s2.run(t, "findmnt --source /dev/md1 --mountpoint /var/log; test $(grep -c UU /proc/mdstat) = 2")
+}
+
+// reinstallS2 types on the serial console of s2, which boots from USB, and keeps its identity.
+func (b *bed) reinstallS2(t *testing.T) {
 	b.s2.drainAndCutPower(t)
 	detach := b.s2.attachVolume(t)
 	awaitText := b.s2.watchSerial(t)
@@ -159,9 +183,6 @@ func reinstall(t *testing.T, b *bed) {
 	b.boot(t, b.s2)
 	b.awaitHealthy(t)
 	b.s2.wantVersion(t, "1.0.0")
-	b.s2.wantLastingState(t, before)
-	b.startOn(t, "app", b.s2)
-	app.check(t, b.s1, 1)
 }
 
 // repairNetwork replaces the network plan of s2 by one address in a VLAN, at its screen. It leaves no usable cluster.

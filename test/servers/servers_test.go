@@ -78,6 +78,7 @@ var applianceParts = []part{
 	{"boot-disks", bootDisks},
 	{"full-logs", fullLogs},
 	{"reinstall", reinstall},
+	{"reinstall-logs", destroyedLogs},
 	{"repair-network", repairNetwork},
 	{"answers-by-http", answersByHTTP},
 }

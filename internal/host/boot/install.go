@@ -73,17 +73,38 @@ func (s System) createArrays(ctx context.Context, in Installation) error {
 	}
 	in.Progress("Creating the file systems", 15)
 	for _, a := range arrays {
-		// The halves need not be equal at first: ext4 reads only what it has written. Blocks of 4 KiB suit every later disk.
+		// The halves need not be equal at first: ext4 reads only what it has written.
 		create := command{
 			"mdadm", "--create", a.device(), "--run", "--force", "--level=1", "--raid-devices=" + strconv.Itoa(len(in.Disks)),
 			"--metadata=1.2", "--bitmap=internal", "--homehost=quorate", "--assume-clean",
 		}
-		format := command{"mkfs.ext4", "-q", "-F", "-b", "4096", "-i", "65536", "-E", "nodiscard", a.device()}
-		if err := s.run(ctx, append(create, s.halves(a)...), format); err != nil {
+		if err := s.run(ctx, append(create, s.halves(a)...), formatCommand(a)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// formatCommand chooses blocks of 4 KiB, which suit every later disk.
+func formatCommand(a array) command {
+	return command{"mkfs.ext4", "-q", "-F", "-b", "4096", "-i", "65536", "-E", "nodiscard", a.device()}
+}
+
+// repairLogs replaces the file system of the logs if the initrd could not mount it. The server would keep them in memory for good.
+func (s System) repairLogs(ctx context.Context, in Installation) error {
+	logs := arrays[1]
+	// Only the mount decides: e2fsck also has a status other than 0 after a successful repair (e2fsck(8), EXIT CODE).
+	_ = s.run(ctx, command{"e2fsck", "-y", logs.device()})
+	wasMounted := false
+	err := s.whileMounted(ctx, runDir+"/files", command{"--types=ext4", logs.device()}, func() error {
+		wasMounted = true
+		return nil
+	})
+	if wasMounted {
+		return err
+	}
+	in.Progress("Replacing the destroyed file system of the logs", 78)
+	return s.run(ctx, formatCommand(logs))
 }
 
 func (s System) reuseArrays(ctx context.Context, in Installation) error {
@@ -141,6 +162,11 @@ func (s System) fillDisks(ctx context.Context, in Installation, now thisBoot) er
 	in.Progress("Writing the settings", 75)
 	if err := s.configure(ctx, in); err != nil {
 		return err
+	}
+	if in.Keep != "" {
+		if err := s.repairLogs(ctx, in); err != nil {
+			return err
+		}
 	}
 	in.Progress("Installing the boot loaders", 80)
 	for _, path := range in.Disks {

@@ -64,7 +64,8 @@ func (s System) Mirror() (Mirror, error) {
 	for _, a := range arrays {
 		wanted, err := strconv.Atoi(s.attribute(a, "raid_disks"))
 		if err != nil || !s.IsAppliance() {
-			return m, fmt.Errorf("the mirror %s of the boot disks is not running: restart the server", a.name)
+			return m, fmt.Errorf("the mirror %s of the boot disks is not running: restart the server. "+
+				"If that does not help, install it again, and keep its identity", a.name)
 		}
 		m.Wanted = max(m.Wanted, wanted)
 	}
