@@ -20,7 +20,8 @@ import (
 // options describe a run.
 type options struct {
 	seed uint64
-	// total is the time after which no round begins, and round the time for which the administrators work in each.
+	// total is the time after which a round begins only if no replica was started yet, and round the time for which the administrators
+	// work in each.
 	total, round time.Duration
 	// teamTime is the time for which the teams work after each round.
 	teamTime      time.Duration
@@ -97,7 +98,7 @@ func play(ctx context.Context, o options) (_ []violation, err error) {
 		return nil, err
 	}
 	began := time.Now()
-	for round := uint64(1); len(r.violations) == 0 && ctx.Err() == nil && (round == 1 || time.Since(began) < o.total); round++ {
+	for round := uint64(1); len(r.violations) == 0 && ctx.Err() == nil && r.needsRound(ctx, round, time.Since(began)); round++ {
 		if r.round > 0 {
 			r.playRound(ctx, round)
 		}
@@ -109,8 +110,18 @@ func play(ctx context.Context, o options) (_ []violation, err error) {
 	if o.total > 0 {
 		r.check(ctx, "never-healthy", r.checkVerdictWasTried)
 	}
+	if len(r.violations) == 0 {
+		r.check(ctx, "replica-never-started", r.checkReplicaWasStarted)
+	}
 	o.progress("%s", r.summary())
 	return r.violations, ctx.Err()
+}
+
+func (r *run) needsRound(ctx context.Context, round uint64, elapsed time.Duration) bool {
+	if round == 1 || elapsed < r.total {
+		return true
+	}
+	return round <= lastReplicaRound && r.checkReplicaWasStarted(ctx) != nil
 }
 
 func chooseFaults(names []string) (lots []fault, err error) {
@@ -168,8 +179,9 @@ func (r *run) followGuests() (stop func()) {
 func (r *run) playRound(ctx context.Context, round uint64) {
 	r.logf("round %d", round)
 	var before, after map[string]facts
+	hasReplica := round%2 == 1 // a replicated VM refuses many operations
 	if !r.check(ctx, "preparation-fails", func(ctx context.Context) (err error) {
-		if err = r.prepare(ctx); err == nil && round%2 == 1 { // a replicated VM refuses many operations
+		if err = r.prepare(ctx); err == nil && hasReplica {
 			err = r.replicate(ctx)
 		}
 		if err == nil {
@@ -202,6 +214,9 @@ func (r *run) playRound(ctx context.Context, round uint64) {
 	}
 	r.check(ctx, "cannot-be-deleted", func(ctx context.Context) error { return r.deleteVMs(ctx, forked) })
 	r.check(ctx, "does-not-run", r.startAll)
+	if hasReplica && r.replicated == "" { // its VM was deleted
+		r.check(ctx, "cannot-be-replicated", r.replicate)
+	}
 	r.check(ctx, "verdict-untrue", func(ctx context.Context) error { return r.tryVerdict(ctx, random(r.admins+1)) })
 	r.check(ctx, "replication-stays", r.endReplication)
 	r.report(r.history.judgeDisks(forked))

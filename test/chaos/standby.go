@@ -15,6 +15,10 @@ const (
 	replicaEvery = 10 * time.Second
 	// longestLag is the age up to which a replica counts as recent (docs/replica.md).
 	longestLag = 2*replicaEvery + time.Minute
+	// lastReplicaRound limits the rounds that a run adds because it has started no replica.
+	lastReplicaRound = 9
+	// replicaRow is the row of the summary that counts the started replicas.
+	replicaRow = "replica started"
 )
 
 // replicate gives a running VM a replica for this round.
@@ -33,7 +37,7 @@ func (r *run) startReplica(ctx context.Context) error {
 	if r.replicated == "" {
 		return nil
 	}
-	r.count("replica started", 0)
+	r.count(replicaRow, 0)
 	r.history.forgetCopies()
 	// The verdict may have been read as much as verdictLimit ago.
 	recent := moment{vm: vmID(r.replicated), begin: r.history.now() - instant(longestLag+verdictLimit)}
@@ -45,6 +49,16 @@ func (r *run) startReplica(ctx context.Context) error {
 	name := r.replicated + "-test"
 	return errors.Join(err, r.tellStandby(ctx, "vm", "stop", name, "--hard"), r.tellStandby(ctx, "vm", "delete", name, "--yes"),
 		r.tellStandby(ctx, "trash", "empty", "--yes"))
+}
+
+// checkReplicaWasStarted applies to a timed run that has a second site and tries the verdict.
+func (r *run) checkReplicaWasStarted(context.Context) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.total > 0 && r.standby && r.statuses[verdictRow][0] > 0 && r.statuses[replicaRow][0] == 0 {
+		return errors.New("no round has ended with both a healthy verdict and a replica")
+	}
+	return nil
 }
 
 func (r *run) endReplication(ctx context.Context) error {
