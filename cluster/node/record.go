@@ -23,7 +23,7 @@ func (m *part) recordMembership() record.Membership {
 func (m *part) recordPeer(node uint64) (record.Peer, func()) {
 	var client *http.Client
 	var url string
-	// Only a flood of calls makes responses large enough for compression, which then takes the CPU time that the calls need.
+	// During a flood of calls, compressing the responses would take CPU time that the calls need.
 	uncompressed := connect.WithAcceptCompression("gzip", nil, nil)
 	disconnect := func() {
 		if client != nil {
