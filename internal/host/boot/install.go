@@ -90,10 +90,10 @@ func formatCommand(a array) command {
 	return command{"mkfs.ext4", "-q", "-F", "-b", "4096", "-i", "65536", "-E", "nodiscard", a.device()}
 }
 
-// repairLogs replaces the file system of the logs if the initrd could not mount it. The server would keep them in memory for good.
+// repairLogs replaces the file system of the logs if it is damaged and cannot be mounted. The server would keep them in memory for good.
 func (s System) repairLogs(ctx context.Context, in Installation) error {
 	logs := arrays[1]
-	// Only the mount decides: e2fsck also has a status other than 0 after a successful repair (e2fsck(8), EXIT CODE).
+	// The status is ignored, because it is not 0 after a successful repair either (e2fsck(8), EXIT CODE).
 	_ = s.run(ctx, command{"e2fsck", "-y", logs.device()})
 	wasMounted := false
 	err := s.whileMounted(ctx, runDir+"/files", command{"--types=ext4", logs.device()}, func() error {
@@ -102,6 +102,9 @@ func (s System) repairLogs(ctx context.Context, in Installation) error {
 	})
 	if wasMounted {
 		return err
+	}
+	if s.run(ctx, command{"e2fsck", "-fn", logs.device()}) == nil {
+		return fmt.Errorf("the file system of the logs is intact, but cannot be mounted (%w): restart, and repeat the installation", err)
 	}
 	in.Progress("Replacing the destroyed file system of the logs", 78)
 	return s.run(ctx, formatCommand(logs))
