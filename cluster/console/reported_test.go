@@ -65,8 +65,10 @@ func exampleOf(e *message.Entry, name string) message.Text {
 
 func isEvent(e *message.Entry) bool { return e.Kind != "" && e.Means == "" }
 
-// measurements matches the parts of a page that change with the time.
-var measurements = regexp.MustCompile(`(?s)<section class="part (load-card|why).*?</section>`)
+// measurements matches the parts of a page that change with the time. A volume's speed, here in English and in Russian, depends on
+// the time since the last request for it.
+var measurements = regexp.MustCompile(`(?s)<section class="part (load-card|why).*?</section>` +
+	`|read [^<,]+/s, written [^<,]+/s|чтение [^<,]+/с, запись [^<,]+/с`)
 
 func TestRussianPagesDoNotDependOnEnglishSentences(t *testing.T) {
 	skip.IfShort(t)
