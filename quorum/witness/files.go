@@ -43,6 +43,7 @@ type Head interface {
 	Lock(ctx context.Context) error
 	Unlock(ctx context.Context) error
 	// Close releases the lock. It does not wait for an unresponsive server: the lock is released when the
-	// server returns, or the server breaks it.
+	// server returns, or the server breaks it. The lock must outlast an abandoned Write, which could otherwise
+	// replace the heartbeat of the next host.
 	Close() error
 }

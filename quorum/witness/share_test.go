@@ -41,6 +41,8 @@ type client struct {
 	mu      sync.Mutex
 	cut     chan struct{} // set while the client cannot reach the server; closed on reconnection
 	expired bool          // its lease is over
+
+	beforeWrite atomic.Pointer[func()] // lets a test delay writes, but no other calls
 }
 
 type clientNode struct {
@@ -146,6 +148,9 @@ func (h *handle) Read(ctx context.Context, buf []byte, off int64) (fuse.ReadResu
 
 func (h *handle) Write(ctx context.Context, data []byte, off int64) (uint32, syscall.Errno) {
 	h.c.reach()
+	if delay := h.c.beforeWrite.Load(); delay != nil {
+		(*delay)()
+	}
 	h.c.e.mu.Lock()
 	lost := h.lost
 	h.c.e.mu.Unlock()
@@ -461,6 +466,56 @@ func TestHostDoesNotWaitForAFileServerThatIsAway(t *testing.T) {
 		t.Error("Stop has not returned after 30s while the file server is unreachable")
 		a.heal()
 		<-ended
+	}
+}
+
+// A heartbeat that arrived after the next takeover would name the earlier log again, and the witness would lose entries.
+func TestClosedHeadKeepsItsLockUntilAnAbandonedWriteReturns(t *testing.T) {
+	e := newExport(t)
+	a, b := e.mount(t), e.mount(t)
+	if err := a.share().Format(ctxb, 0); err != nil {
+		t.Fatal(err)
+	}
+	open := func(c *client) Place {
+		place, err := c.share().Open(ctxb)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = place.Close() })
+		return place
+	}
+	former, next := open(a), open(b)
+	held, err := former.Take(ctxb, quorum.Beat{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	writing, abandon := context.WithCancel(ctxb)
+	defer abandon()
+	delayed, deliver := context.WithCancel(ctxb)
+	defer deliver()
+	delay := func() {
+		abandon()
+		<-delayed.Done()
+	}
+	a.beforeWrite.Store(&delay)
+	late := quorum.Beat{Generation: 1, Host: 1, Counter: 7}
+	if err := held.WriteHead(writing, encodeBeat(late), beatOffset); !errors.Is(err, context.Canceled) {
+		t.Fatalf("the delayed write returned %v, want it abandoned", err)
+	}
+	if err := former.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := next.Take(ctxb, quorum.Beat{}); !errors.Is(err, disk.ErrConflict) {
+		t.Fatalf("a takeover during the write returned %v, want a conflict", err)
+	}
+
+	deliver()
+	wait.For(t, "the lock is released", func() bool {
+		_, err := next.Take(ctxb, quorum.Beat{})
+		return err == nil
+	})
+	if got, _, err := readHead(ctxb, next, cluster, 0); err != nil || got != late {
+		t.Errorf("the next host reads %+v, %v; want %+v", got, err, late)
 	}
 }
 
