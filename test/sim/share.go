@@ -133,7 +133,7 @@ func (m *mount) contact() {
 	}
 	m.seen = now
 	m.heads = slices.DeleteFunc(m.heads, func(h *shareHead) bool {
-		over := h.closed || h.p.dead
+		over := h.isReleased()
 		if over && h.f.holder == h {
 			h.f.holder = nil
 		}
@@ -158,7 +158,7 @@ func (m *mount) tick() {
 		m.ticks = false
 		return
 	}
-	due := m.s.w.e.now-m.seen > m.s.lease/3 || slices.ContainsFunc(m.heads, func(h *shareHead) bool { return h.closed || h.p.dead })
+	due := m.s.w.e.now-m.seen > m.s.lease/3 || slices.ContainsFunc(m.heads, (*shareHead).isReleased)
 	if due && m.reached() {
 		m.contact()
 	}
@@ -169,7 +169,13 @@ func (m *mount) tick() {
 // still be executed after the caller has timed out. If early is set, the call is also served during the grace
 // period.
 func (f shareFiles) call(ctx context.Context, early bool, do func() error) error {
+	return f.callAndNotify(ctx, early, do, func() {})
+}
+
+// callAndNotify is like call. It calls returned when the system call returns, even if the caller has abandoned it.
+func (f shareFiles) callAndNotify(ctx context.Context, early bool, do func() error, returned func()) error {
 	if err := ctx.Err(); err != nil {
+		returned()
 		return err
 	}
 	m, e := f.m, f.m.s.w.e
@@ -214,6 +220,7 @@ func (f shareFiles) call(ctx context.Context, early bool, do func() error) error
 				case !m.reached():
 					e.after(e.between(50*time.Millisecond, 800*time.Millisecond), nil, back)
 				default:
+					returned()
 					answer(err)
 				}
 			}

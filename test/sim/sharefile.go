@@ -18,9 +18,16 @@ type shareHead struct {
 	locked bool // the client's view of the lock
 	lost   bool // the server broke this file's lock
 	closed bool
+	writes int // writes that have not returned, including abandoned ones
 }
 
 var _ witness.Head = (*shareHead)(nil)
+
+// isReleased reports whether the kernel gives up the file and its lock. Go closes a descriptor only after its last write has returned
+// (FD.Close and FD.Pwrite in internal/poll). TestClosedHeadKeepsItsLockUntilAnAbandonedWriteReturns checks that with a real file.
+func (h *shareHead) isReleased() bool {
+	return h.p.dead || (h.closed && h.writes == 0)
+}
 
 // errLost is the kernel's error for I/O on a descriptor whose lock was broken.
 var errLost = fmt.Errorf("input/output error: the lock is lost")
@@ -47,7 +54,7 @@ func (h *shareHead) Read(ctx context.Context, b []byte) error {
 // of a client with a call in progress.
 func (h *shareHead) Write(ctx context.Context, b []byte, off int64) error {
 	b = slices.Clone(b)
-	return h.call(ctx, true, func() error {
+	write := func() error {
 		switch {
 		case h.lost:
 			return errLost
@@ -57,7 +64,9 @@ func (h *shareHead) Write(ctx context.Context, b []byte, off int64) error {
 		h.f.s.write(b, off)
 		h.f.s.flush()
 		return nil
-	})
+	}
+	h.writes++
+	return h.callAndNotify(ctx, true, write, func() { h.writes-- })
 }
 
 // Lock implements witness.Head.
