@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strconv"
 
@@ -103,11 +104,23 @@ func (s System) repairLogs(ctx context.Context, in Installation) error {
 	if wasMounted {
 		return err
 	}
-	if s.run(ctx, command{"e2fsck", "-fn", logs.device()}) == nil {
+	checkErr := s.run(ctx, command{"e2fsck", "-fn", logs.device()})
+	if checkErr == nil {
 		return fmt.Errorf("the file system of the logs is intact, but cannot be mounted (%w): restart, and repeat the installation", err)
+	}
+	if !reportsDamage(checkErr) {
+		return fmt.Errorf("the file system of the logs cannot be mounted or checked (%w): restart, and repeat the installation", checkErr)
 	}
 	in.Progress("Replacing the destroyed file system of the logs", 78)
 	return s.run(ctx, formatCommand(logs))
+}
+
+// reportsDamage tells a finding of e2fsck from a run that did not start or was killed. The status is a sum of flags (e2fsck(8), EXIT CODE).
+// A file system without any valid superblock gives an operational error.
+func reportsDamage(err error) bool {
+	const uncorrected, operational = 4, 8
+	var exit *exec.ExitError
+	return errors.As(err, &exit) && slices.Contains([]int{uncorrected, operational, uncorrected + operational}, exit.ExitCode())
 }
 
 func (s System) reuseArrays(ctx context.Context, in Installation) error {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -20,6 +21,7 @@ func TestOnlyDestroyedLogsAreReplaced(t *testing.T) {
 		"intact":              {"true", "", true},
 		"cannot be unmounted": {"true", "umount", true},
 		"intact, mount fails": {"true", "mount", true},
+		"the check fails too": {"true", "mount e2fsck", true},
 		"superblock lost":     {"dd if=/dev/zero of=md1 bs=4k count=1 conv=notrunc", "", true},
 		"destroyed":           {"rm md1; truncate -s 300M md1", "", false},
 	} {
@@ -38,8 +40,8 @@ func TestOnlyDestroyedLogsAreReplaced(t *testing.T) {
 			for program, script := range map[string]string{
 				"e2fsck": "e2fsck" + arguments, "mkfs.ext4": "mkfs.ext4" + arguments, "mount": "dumpe2fs -h md1", "umount": "true",
 			} {
-				if program == c.failing {
-					script = "false"
+				if slices.Contains(strings.Fields(c.failing), program) {
+					script = "kill -KILL $$"
 				}
 				s.must(s.createFile("/bin/"+program, fmt.Sprintf("#!/bin/sh -e\ncd '%s'\n%s\n", s.Root, script)))
 				s.must(os.Chmod(s.Root+"/bin/"+program, 0o755))
