@@ -117,7 +117,8 @@ func (d *dialogue) askIdentity(ctx context.Context) error {
 	}
 	d.terminal.Busy("Scanning", "Reading the old installation.")
 	page := &dialog.Page{Title: "Existing installation", Text: "The disks have an installation of Quorate. If you keep its identity, " +
-		"the server stays in its cluster, with its name, networks, settings and history. Only the system and root's password are replaced."}
+		"the server stays in its cluster, with its name, networks, settings and history. The system and root's password are replaced. " +
+		"If the logs are damaged beyond repair, they are erased, along with /root, /usr/local and this server's history."}
 	var ids, names []string
 	for _, id := range found {
 		old, err := d.readOld(ctx, id)
