@@ -220,6 +220,8 @@ func addressActions(s *pb.State, h *Holdings, l Local) []Action {
 	switch {
 	case !mine:
 		return nil
+	case !unfit.IsZero() && l.Moving[g.Name]:
+		return nil // a report would let another node add the address, while this one may still do so
 	case unfit.String() == beingDrained:
 		return report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, unfit)
 	case !unfit.IsZero():

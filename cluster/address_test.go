@@ -185,6 +185,24 @@ func TestAddressLeavesANodeThatItsNetworkHasLost(t *testing.T) {
 	d.must(cmds[0])
 }
 
+func TestAddressIsNotGivenUpWhileItIsBeingAdded(t *testing.T) {
+	for name, makeUnfit := range map[string]func(*pb.Node){
+		"drained":         func(n *pb.Node) { n.Drain = &pb.Drain{} },
+		"off the network": func(n *pb.Node) { n.Addresses = n.Addresses[:1] },
+	} {
+		d := addressed(t)
+		d.must(clusterStatus(d, 1, pb.GroupState_GROUP_STATE_STARTING))
+		makeUnfit(d.State().Nodes[1])
+		local := Local{Node: 1, Lease: true, Moving: map[string]bool{ClusterGroup: true}}
+		if acts := addressActions(d.State(), d.Holdings(), local); len(acts) != 0 {
+			t.Errorf("%s: actions during the probe = %v, want none", name, acts)
+		}
+		local.Moving = nil
+		d.must(addressActions(d.State(), d.Holdings(), local)[0].(Report).Command)
+		d.must(move(d, 2))
+	}
+}
+
 // The former owner may hang, and still hold the address.
 func TestAddressThatIsSetAgainStaysWithItsOwner(t *testing.T) {
 	for _, c := range []struct {

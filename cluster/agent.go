@@ -116,7 +116,8 @@ type Local struct {
 	// ShutDown are the VMs whose last process here ended because the guest had shut down.
 	ShutDown map[string]bool
 	// Moving are the VMs with an operation in progress on this node: a migration, as source or
-	// target, a start or a stop. No other operation on them begins meanwhile.
+	// target, a start or a stop. No other operation on them begins meanwhile. It has ClusterGroup while the
+	// cluster's address is being added or removed.
 	Moving map[string]bool
 	// Claims are the tokens of the claims that requests on this node hold or are about to acquire.
 	Claims map[uint64]bool

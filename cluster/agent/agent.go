@@ -366,6 +366,8 @@ func (a *Agent) poll(ctx context.Context) cluster.Local {
 	}
 	l.BootID, l.Claims = a.bootID, a.Claims.Tokens()
 	l.SwitchedOff = a.switchedOffNodes()
+	// Read before noded's status, which lacks an address until its probe has ended.
+	isChangingAddress := a.Busy.Has(cluster.HoldAddress{}.Lane())
 	a.pollNoded(ctx, &l)
 	a.trash.countAsFree(l.Volumes)
 	// Read before the process scan: an action in progress may be creating the process of a VM. No action
@@ -375,6 +377,9 @@ func (a *Agent) poll(ctx context.Context) cluster.Local {
 	a.recordResult("machines", err)
 	// Read after the process scan: a migration registers its VM before it creates the process.
 	l.Moving = a.Moves.moving()
+	if isChangingAddress {
+		l.Moving[cluster.ClusterGroup] = true
+	}
 	for _, name := range slices.Concat(a.Storage.held(), inHand) {
 		l.Moving[name] = true
 	}
