@@ -65,7 +65,7 @@ func (c *checks) init() {
 	c.key = keyCheck{w: w, held: map[*nexus]bool{}, removed: map[*nexus]string{}}
 	c.history = historyCheck{w: w}
 	c.migration = migrationCheck{w: w}
-	c.liveness = livenessCheck{w: w}
+	c.liveness = livenessCheck{w: w, isAutomatic: map[string]bool{}, resumesBy: map[string]time.Duration{}}
 	c.format = formatCheck{w: w}
 	c.address = addressCheck{w: w}
 	c.epochs = epochsCheck{w: w, have: map[string]owned{}}

@@ -15,11 +15,31 @@ import (
 type livenessCheck struct {
 	w    *world
 	told uint64 // the newest event in the story
+	// isAutomatic tells, for each VM, whether a drain or load balancing is migrating it. These go on without an administrator.
+	isAutomatic map[string]bool
+	// resumesBy is when a VM must run again after the switchover of such a migration.
+	resumesBy map[string]time.Duration
 }
 
 // settleTime is the fault-free time before the liveness check. It must cover the backoff after a failed start
 // and the migration timeouts.
 const settleTime = 150 * time.Second
+
+// switchoverTime is how long after a switchover the target may still be paused, and the source may still exist.
+const switchoverTime = time.Second
+
+// applied notes the switchovers of automatic migrations. The database no longer has the migration then.
+func (c *livenessCheck) applied(s *pb.State, cmd *pb.Command) {
+	if name := cmd.GetMigrationSwitch().GetGroup(); c.isAutomatic[name] {
+		c.resumesBy[name] = c.w.e.now + switchoverTime
+	}
+	if len(s.Groups) > fewGroups {
+		return
+	}
+	for name, g := range s.Groups {
+		c.isAutomatic[name] = g.Migration.GetDrain() || balances(g)
+	}
+}
 
 // judge fails the run if the cluster has not settled.
 func (c *livenessCheck) judge() {
@@ -74,6 +94,9 @@ func (c *livenessCheck) wrong() string {
 		return wrong
 	}
 	for _, name := range sorted(s.Groups) {
+		if c.w.e.now < c.resumesBy[name] {
+			continue
+		}
 		if wrong := c.group(s.Groups[name]); wrong != "" && !c.w.checks.drain.excused(s, s.Groups[name]) &&
 			!c.w.checks.policy.excused(s, s.Groups[name]) && !balances(s.Groups[name]) {
 			return wrong

@@ -44,6 +44,7 @@ func (c *logCheck) applied(r *replica, index, term, command uint64, cmd *pb.Comm
 			c.w.checks.backup.applied(r.db.State())
 			c.w.checks.claims.applied(r.db.State())
 			c.w.checks.drain.applied(r.incarnation, r.db.State(), cmd)
+			c.w.checks.liveness.applied(r.db.State(), cmd)
 			c.w.checks.policy.applied(r.incarnation, r.db.State(), cmd)
 			c.w.checks.images.applied(r.db.State())
 			c.w.checks.networks.applied(r.db.State(), cmd)

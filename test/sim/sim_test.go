@@ -15,7 +15,7 @@ import (
 const fixed, fixedInAll = 4, 12
 
 // found lists the seeds that have exposed bugs before.
-var found = []uint64{1795530901471301803, 1798875647247615}
+var found = []uint64{1795530901471301803, 1798875647247615, 1798879156424325}
 
 // check runs a seed and reports any violation, with the shortest event log that reproduces it.
 func check(t *testing.T, opt Options) Result {
@@ -62,6 +62,8 @@ func TestSeeds(t *testing.T) {
 		}, Options{Seed: 2, Theme: "roles"}, Options{Seed: 3, Theme: "roles"}, Options{Seed: 3, Theme: "reserve"},
 		Options{Seed: 10, Theme: "reserve"}, Options{Seed: 9, Theme: "switches"}, Options{Seed: 21, Theme: "switches"},
 		Options{Seed: 1, Theme: "shutdowns"}, Options{Seed: 2, Theme: "shutdowns"})
+	// A node is drained while it probes for the cluster's address.
+	runs = append(runs, Options{Seed: 1798879156424062, Theme: "networks"})
 	for _, opt := range runs {
 		r := check(t, opt)
 		t.Logf("seed %d: %d faults, %+v", r.Seed, r.Faults, r.Done)
