@@ -40,7 +40,6 @@ func TestOverSMB(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), bootLimit)
 	defer cancel()
 	kernel, _ := minivm.ForTest(ctx, t)
-	kernel.Parameters = "nr_cpus=1"                                           // leaves CPU time to other tests on the host
 	chosen := cmp.Or(flag.Lookup("test.run").Value.String(), "^TestOverSMB$") // perhaps a single case
 	args := "-test.v -test.run '" + chosen + "' -test.timeout 11m"
 	kernel.Run(ctx, t, memoryMiB, minivm.Initrd{
