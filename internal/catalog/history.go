@@ -42,6 +42,9 @@ var (
 		"the path from {node} to {volume} is slow: a request takes {ms} ms, while {other:node} is served much faster")
 	SlowSAN = phrase("slow-san",
 		"the storage of {volume}, or the path to it, is slow: a request takes {ms} ms from {node}, and the load does not explain that")
+	SlowOtherPath = phrase("slow-other-path",
+		"a request to {volume} takes {ms} ms from {node}, and much longer from {other:node}: "+
+			"if that node is the coordinator, writes to new space wait for its path")
 	SlowMigration = phrase("slow-migration",
 		"the live migration takes {percent} % of the CPU time of {vm}, so that its memory can be copied")
 	SlowHostCPUs = phrase("slow-host-cpus",

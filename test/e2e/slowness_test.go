@@ -156,13 +156,18 @@ func TestSlownessOfOnePath(t *testing.T) {
 	s.AddMachine("near")
 	s.AddMachine("far")
 	s.Must("s1", "live-migrate", "far", "--to", "s2")
+	// Every 16th write of a guest begins a new block and waits for the coordinator, so a coordinator on s1 would slow both VMs down.
+	s.Must("s1", "csv", "move", "Volume1", "--to", "s2")
 	s.Check(s.Lab.LimitLink("s1", lab.Storage, 256<<10))
 	for port := 9000; port < 9008; port++ {
 		inBackground(t, s, "s1", fmt.Sprintf("sleep 1000 | busybox nc -l -p %d >/dev/null", port))
 		inBackground(t, s, "s2", fmt.Sprintf("until busybox nc 192.168.0.11 %d </dev/zero; do sleep 1; done", port))
 	}
 	defer func() { t.Logf("far has %+v", slownessOf(s, "far")) }()
-	awaitCause(t, s, "near", "san-path")
+	filledMs := time.Now().UnixMilli()
+	awaitSlowness(t, s, "near", "the cause san-path for a whole minute", func(got slowness) bool {
+		return got.names("san-path") && got.SinceMs >= filledMs
+	})
 	if got := slownessOf(s, "far"); got.names("san-path") || got.names("san") {
 		s.Fatalf("the VM on the other node has %+v, want nothing about the SAN", got)
 	}

@@ -116,6 +116,10 @@ func (d *diagnosis) explainVolume(here *series.Values) {
 		d.name("san-path", text, catalog.SlowPathRemedy.With())
 	case loaded && all[series.DiskTime] >= deepQueue:
 		d.name("busy-volume", catalog.SlowBusyVolume.With(d.Volume), catalog.SlowVolumeRemedy.With(d.vm))
+	case d.slowerNode(here) != "":
+		// A synced write to new space waits for the coordinator's journal. The history does not say which node that was.
+		text := catalog.SlowOtherPath.With(d.Volume, milliseconds(here.Latency()), d.node, d.slowerNode(here))
+		d.name("san", text, catalog.SlowPathRemedy.With())
 	default:
 		d.name("san", catalog.SlowSAN.With(d.Volume, milliseconds(here.Latency()), d.node), catalog.SlowPathRemedy.With())
 	}
@@ -132,11 +136,23 @@ func (d *diagnosis) othersInFlight(all, here *series.Values) float64 {
 
 // fasterNode returns a node for which the VM's volume was fast, or far faster than here, or "".
 func (d *diagnosis) fasterNode(here *series.Values) string {
+	return d.otherNode(func(there *series.Values) bool { return isFast(there) || farApart*there.Latency() <= here.Latency() })
+}
+
+// slowerNode returns a node for which the VM's volume was far slower than here, or "". A redirected node has no path of its own.
+func (d *diagnosis) slowerNode(here *series.Values) string {
+	return d.otherNode(func(there *series.Values) bool {
+		return there[series.Redirected] == 0 && there.Latency() >= farApart*here.Latency()
+	})
+}
+
+// otherNode returns another node that used the VM's volume and whose traffic matches, or "".
+func (d *diagnosis) otherNode(matches func(*series.Values) bool) string {
 	for _, s := range d.in.Samples {
 		if s.Key != d.own.Volume || s.Node == d.own.Node {
 			continue
 		}
-		if isFast(&s.Values) || s.Values.Operations() >= minOperations && farApart*s.Values.Latency() <= here.Latency() {
+		if s.Values.Operations() >= minOperations && matches(&s.Values) {
 			return d.nameOf(series.OfNode(s.Node))
 		}
 	}

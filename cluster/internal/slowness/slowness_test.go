@@ -126,6 +126,17 @@ func TestEachCauseIsNamedAlone(t *testing.T) {
 			load(&m.volumeOnS1, 1, 8, 1100)
 			load(&m.volumeOnS2, 1, 8, 30)
 		}, "san-path", "while s2 is served much faster"},
+		{"the path of another node", func(m *minute) {
+			m.slowVolume()
+			load(&m.files, 1, 8, 1100)
+			load(&m.volumeOnS2, 1, 8, 1100)
+		}, "san", "takes 40 ms from s1, and much longer from s2"},
+		{"a slow SAN, and another node without a path", func(m *minute) {
+			m.slowVolume()
+			load(&m.files, 1, 8, 1100)
+			load(&m.volumeOnS2, 1, 8, 1100)
+			m.volumeOnS2.Values[series.Redirected] = 1
+		}, "san", "the load does not explain"},
 		{"a slow SAN", (*minute).slowVolume, "san", "the load does not explain"},
 		{"no path", func(m *minute) {
 			m.slowVolume()
