@@ -240,7 +240,7 @@ test-nfs: lab-deps ## a witness, a directory and a group that moves, on real NFS
 	QUORATE_NFS=1 $(VERBOSE_TEST) -timeout=20m ./test/nfs
 
 .PHONY: test-smb
-test-smb: lab-deps ## backups on a Samba share that hangs, fills up and changes its password, in a QEMU VM; installs samba: 3 minutes
+test-smb: lab-deps ## backups on a Samba share that hangs, fills up and changes its password, in a QEMU VM; installs samba: 6 minutes
 	@.ci/packages samba
 	QUORATE_SMB=1 $(VERBOSE_TEST) -timeout=20m ./test/smb
 
