@@ -115,6 +115,10 @@ func humanCommand(t *testing.T, m *vm.Machine, format string, args ...any) (text
 // and eject (docs/specs/acpi_pci_hotplug.rst, and ACPI_PCIHP_ADDR_ICH9 of QEMU).
 func (v *hotVM) ejectRequested() {
 	const selectBus, requests, eject, buses = 0xcd0, 0xcc4, 0xcc8, 18
+	// An ejection changes the memory map. If the monitor does that while an emulated vCPU accesses a device, QEMU 7.2.22 can crash
+	// in memory_region_dispatch_write. It does not while the vCPUs are paused.
+	humanCommand(v.t, v.m, "stop")
+	defer humanCommand(v.t, v.m, "cont")
 	for bus := range buses {
 		humanCommand(v.t, v.m, "o /w %#x %d", selectBus, bus)
 		_, slots, _ := strings.Cut(humanCommand(v.t, v.m, "i /w %#x", requests), "= ")
