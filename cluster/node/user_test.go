@@ -138,7 +138,7 @@ func TestUsersCertificateIsRenewed(t *testing.T) {
 	_ = stream.Close()
 	for text, c := range map[string]*client.Client{"by the old one": old, "by the new one": renewed} {
 		err := note(t, c, text)
-		for connect.CodeOf(err) == connect.CodeUnavailable || errors.Is(err, syscall.EPIPE) { // the connection is just being closed
+		for connectionWasClosed(err) { // the connection is just being closed
 			err = note(t, c, text)
 		}
 		if connect.CodeOf(err) != connect.CodePermissionDenied ||
@@ -147,12 +147,18 @@ func TestUsersCertificateIsRenewed(t *testing.T) {
 		}
 	}
 	err = file.Renew(t.Context(), using(t, file), now)
-	for connect.CodeOf(err) == connect.CodeUnavailable || errors.Is(err, syscall.EPIPE) { // a new connection may be closed too
+	for connectionWasClosed(err) { // a new connection may be closed too
 		err = file.Renew(t.Context(), using(t, file), now)
 	}
 	if connect.CodeOf(err) != connect.CodePermissionDenied {
 		t.Errorf("Renew of a revoked certificate = %v, want PermissionDenied", err)
 	}
+}
+
+// connectionWasClosed reports whether a call ended without a response. Connect 1.21 gives EPIPE and ECONNRESET the code Canceled
+// (wrapIfContextError in its error.go).
+func connectionWasClosed(err error) bool {
+	return connect.CodeOf(err) == connect.CodeUnavailable || errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)
 }
 
 // TestExpiredCertificateIsRefused checks that an expired certificate is refused with a remedy, also on an
