@@ -188,7 +188,7 @@ func (a *app) awaitEstate(ctx context.Context, cl *client.Client) (*apipb.Estate
 	for answered := time.Now(); ; {
 		info, err := showEstate(ctx, cl)
 		switch run := info.GetImport(); {
-		case err != nil && (connect.CodeOf(err) != connect.CodeUnavailable || time.Since(answered) > estateOutage):
+		case err != nil && (!isTransient(err) || time.Since(answered) > estateOutage):
 			return nil, err
 		case err != nil:
 		case run.GetState() != "running":

@@ -99,13 +99,14 @@ func (u *resumableUpload) abandoned(status int, reason string) error {
 		formatSize(u.offset), formatSize(u.start.Size))}
 }
 
-// isTransient reports whether a call may succeed later: the connection broke, or the cluster is busy with a failover.
+// isTransient reports whether a call may succeed later: the connection broke, clusterd was stopped, or the cluster is busy with a
+// failover. The caller checks its own context.
 func isTransient(err error) bool {
 	if _, isCall := errors.AsType[*connect.Error](err); !isCall {
 		return false
 	}
 	switch connect.CodeOf(err) {
-	case connect.CodeUnavailable, connect.CodeAborted, connect.CodeDeadlineExceeded:
+	case connect.CodeUnavailable, connect.CodeAborted, connect.CodeDeadlineExceeded, connect.CodeCanceled:
 		return true
 	}
 	return !connect.IsWireError(err)
