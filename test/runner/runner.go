@@ -31,6 +31,8 @@ type runner struct {
 	results results
 	retried []testID
 	stalls  int // that the retried tests are put down to
+	// runs has the results of each call of `go test`, also those that a retry has replaced.
+	runs []results
 }
 
 func (r *runner) run(ctx context.Context, groups []group) error {
@@ -94,6 +96,7 @@ func (r *runner) runGroups(ctx context.Context, groups []group, packages [][]str
 		}
 		rs, err := r.goTest(ctx, args, (*exec.Cmd).Start)
 		maps.Copy(r.results, rs)
+		r.runs = append(r.runs, rs)
 		errs[i] = err
 		if err == nil {
 			errs[i] = r.retryFailures(ctx, g, rs)
@@ -103,6 +106,7 @@ func (r *runner) runGroups(ctx context.Context, groups []group, packages [][]str
 	for _, rs := range inBackground {
 		maps.Copy(r.results, rs)
 	}
+	r.runs = append(r.runs, inBackground...)
 	return errors.Join(errs...)
 }
 
@@ -128,6 +132,7 @@ func (r *runner) retryFailures(ctx context.Context, g group, first results) erro
 			return err
 		}
 		r.retried = append(r.retried, id)
+		r.runs = append(r.runs, second)
 		// Only a pass replaces a failure: a subtest that is skipped or missing the second time has still failed.
 		for sub, res := range second {
 			if earlier := r.results[sub]; earlier == nil || earlier.action != failed || res.action == passed {
@@ -192,6 +197,9 @@ func (r *runner) summarize(took time.Duration, problems []string) {
 	slices.SortStableFunc(topLevel, func(a, b testID) int { return cmp.Compare(r.results[b].seconds, r.results[a].seconds) })
 	for _, id := range topLevel[:min(r.slowest, len(topLevel))] {
 		fmt.Fprintf(r.out, "%6.1f s  %s\n", r.results[id].seconds, id)
+	}
+	for _, rs := range r.runs {
+		rs.recapFailures(r.out)
 	}
 	fmt.Fprintf(r.out, "\n%d passed, %d failed, %d skipped, %d retried, in %v\n",
 		count[passed], count[failed], count[skipped], len(r.retried), took.Round(time.Second))

@@ -29,6 +29,11 @@ func TestVerdicts(t *testing.T) {
 		line                      string
 	}{
 		{name: "flaky lab test", source: `func TestA(t *testing.T) { flake(t) }`, retry: "lab", green: true, line: "NEEDED A RETRY lab TestA"},
+		{
+			name: "cause of a retry behind logs", retry: "lab", green: true,
+			source: `func TestA(t *testing.T) { t.Cleanup(func() { for i := range 9 { t.Log("node", i, "\n\tlog.go:1: line") } }); flake(t) }`,
+			line:   "last messages of lab TestA:\n    lab_test.go:6: flaky\n    lab_test.go:9: node 8 \n\n1 passed",
+		},
 		{name: "flaky unit test", source: `func TestA(t *testing.T) { flake(t) }`, retry: "other", line: "FAILED lab TestA"},
 		{
 			name:   "broken subtest behind a flaky one",
@@ -62,7 +67,7 @@ func TestVerdicts(t *testing.T) {
 			if c.retry != "" {
 				r.retry = regexp.MustCompile(c.retry)
 			}
-			for name, text := range map[string]string{"go.mod": "module lab\n", "lab_test.go": prelude + c.source} {
+			for name, text := range map[string]string{"go.mod": "module lab\ngo 1.22\n", "lab_test.go": prelude + c.source} {
 				if err := os.WriteFile(filepath.Join(r.dir, name), []byte(text), 0o600); err != nil {
 					t.Fatal(err)
 				}
