@@ -136,7 +136,7 @@ func (c webConsole) importAtOnce() {
 
 // bootsDuringCopy checks that a guest runs while the console shows the copy of its disks, and then deletes the VM.
 func (c webConsole) bootsDuringCopy(node, vm string) {
-	c.s.Eventually(vm+" boots", func() error {
+	c.s.AfterBoot(vm+" boots", func() error {
 		if log := c.s.Must(node, "vm", "show", vm, "--log"); !strings.Contains(log, "tick") {
 			return errors.New(log)
 		}

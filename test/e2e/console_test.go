@@ -183,7 +183,7 @@ func (c webConsole) movedToS2(machine string) {
 		c.b.Press("Live migrate to s1")
 		c.b.Sees(machine + " runs on s1.")
 	}
-	c.s.Eventually(machine+" has memory to copy", func() error {
+	c.s.AfterBoot(machine+" has memory to copy", func() error {
 		if out, code := c.s.Sh("s1", "grep -q '^tick' /run/quorate/machines/"+machine+"/console.log"); code != 0 {
 			return fmt.Errorf("the VM has not booted: %s", out)
 		}

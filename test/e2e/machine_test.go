@@ -52,7 +52,7 @@ func countsWithItsMemory(s *stage.Stage) {
 	change(192, 160)
 	s.Must("s1", "vm", "start", "copy")
 	hasMemory(s, 160, 0)
-	s.Eventually("the copy has booted", func() error {
+	s.AfterBoot("the copy has booted", func() error {
 		if out, code := s.Sh("s1", "grep '^tick' /run/quorate/machines/copy/console.log | head -1"); code != 0 || out == "" {
 			return fmt.Errorf("the guest has written nothing yet")
 		}

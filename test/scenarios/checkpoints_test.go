@@ -169,20 +169,20 @@ func revertToCheckpoints(s *stage.Stage) {
 	refusedWith(s, "checkpoint delete", "vm", "disk", "add", stage.Machine, "--size", "1GiB")
 
 	// The guest repeats its numbers from here on, so the lines of its console are counted.
-	writes := func(boots int) {
+	writes := func(boots int) func() error {
 		lines := len(s.Console().Ticks) + len(s.Console().Faults)
-		s.Eventually("the VM writes", func() error {
+		return func() error {
 			if c := s.Console(); len(c.Ticks)+len(c.Faults) < lines+5 || len(c.Boots) != boots {
 				return fmt.Errorf("the VM has booted %d times, want %d, or is silent", len(c.Boots), boots)
 			}
 			return nil
-		})
+		}
 	}
 	boots := len(s.Console().Boots)
 	s.Tell("%s", s.Must("s1", "checkpoint", "revert", stage.Machine, "--yes"))
-	writes(boots)
+	s.Eventually("the VM resumes and writes", writes(boots))
 	s.Tell("%s", s.Must("s1", "checkpoint", "revert", stage.Machine, "BEFORE UPDATE", "--yes"))
-	writes(boots + 1)
+	s.AfterBoot("the VM boots and writes", writes(boots+1))
 
 	// The directory of a VM that leaves the cluster keeps its checkpoints.
 	s.Must("s1", "vm", "stop", stage.Machine)

@@ -191,7 +191,7 @@ func guestScenarios() []scenario {
 			})
 			s.Must("s1", "group", "set", stage.Machine, "--watch-service", "none")
 			untilAgent(s, "s1", "well")
-			s.Eventually("the guest boots", func() error {
+			s.AfterBoot("the guest boots", func() error {
 				if n := len(s.Console().Boots); n != boots+1 {
 					return fmt.Errorf("the VM has booted %d times, and %d times before", n, boots)
 				}

@@ -130,8 +130,8 @@ func backupAttach(s *stage.Stage) {
 	refusedWith(s, "does not run", "backup", "attach", vm)
 	s.Must("s1", "vm", "start", vm)
 
-	shows := func(text string, times int) {
-		s.Eventually(fmt.Sprintf("the guest has printed %q %d times", text, times), func() error {
+	printed := func(text string, times int) func() error {
+		return func() error {
 			all := ""
 			for _, node := range s.Lab.Nodes() {
 				out, _ := s.Sh(node, "cat /run/quorate/machines/"+vm+"/console.log")
@@ -141,10 +141,13 @@ func backupAttach(s *stage.Stage) {
 				return errors.New(all)
 			}
 			return nil
-		})
+		}
+	}
+	shows := func(text string, times int) {
+		s.Eventually(fmt.Sprintf("the guest has printed %q %d times", text, times), printed(text, times))
 	}
 	owner := earlyStart{Stage: s, vm: vm}.owner
-	shows("ready", 1)
+	s.AfterBoot("the guest is ready", printed("ready", 1))
 	for i, c := range []struct {
 		bus  string
 		ends func()

@@ -148,7 +148,7 @@ func testFailover(a *stage.Stage) {
 	b.Tell("%s", b.Must("s2", "replica", "test", stage.Machine, "--point", earlier.name))
 	// The replica resumes counting from its restore point, which reveals the contents of its disk.
 	var first uint64
-	b.Eventually("the copy writes", func() error {
+	b.AfterBoot("the copy writes", func() error {
 		for _, n := range b.Lab.Nodes() {
 			out, _ := b.Sh(n, "cat /run/quorate/machines/sql-test/console.log")
 			if c, err := guest.ParseConsole(strings.NewReader(out)); err == nil && len(c.Ticks) > 0 {

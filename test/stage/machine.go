@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"quorate/test/lab/box"
 	"quorate/test/lab/guest"
@@ -53,16 +54,23 @@ func (s *Stage) Console() guest.Console {
 	return guest.Merge(parts...)
 }
 
-// Counts waits until the VM has acknowledged more writes.
+// Counts waits until the VM has acknowledged more writes. A running guest has Settle for that, and one that boots has the
+// time of AfterBoot.
 func (s *Stage) Counts() {
 	s.t.Helper()
-	from := s.Console().Last()
-	s.Eventually("the VM writes", func() error {
-		if now := s.Console().Last(); now < from+5 {
-			return fmt.Errorf("its last number is %d, was %d", now, from)
+	before := s.Console()
+	began := time.Now()
+	var now guest.Console
+	s.AfterBoot("the VM writes", func() error {
+		if now = s.Console(); now.Last() < before.Last()+5 {
+			return fmt.Errorf("its last number is %d, was %d", now.Last(), before.Last())
 		}
 		return nil
 	})
+	// A boot shows on the console only at its end, so the shorter limit is applied afterwards.
+	if took := time.Since(began); took > Settle && len(now.Boots) == len(before.Boots) {
+		s.t.Fatalf("the running VM wrote only after %v, want at most %v", took.Round(time.Second), Settle)
+	}
 }
 
 // The counter's region on the VM's disk, in MiB (see package guest).
