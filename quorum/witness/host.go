@@ -250,10 +250,13 @@ func (h *Host) host(ctx context.Context, place Place, seen quorum.Beat, d quorum
 	if tenure.challenged {
 		silent = h.since(d.Since)
 	}
+	// A stop waits for a heartbeat in progress. After an abandoned one the witness could not be released, and the next host
+	// would have to wait for a whole window.
+	confirm := func(ctx context.Context) error { return tenure.confirm(context.WithoutCancel(ctx), h.ioTimeout()) }
 	inst, err := h.opt.Start(Hosted{
 		Device: tenure.log.Device, Journal: tenure.log.Journal,
 		Generation: tenure.beat.Generation, Challenged: tenure.challenged, Silent: silent,
-		Confirm: func(ctx context.Context) error { return tenure.confirm(ctx, h.ioTimeout()) },
+		Confirm: confirm,
 	})
 	if err != nil {
 		return fmt.Errorf("start the witness's voter: %w", err)
@@ -273,10 +276,7 @@ func (h *Host) host(ctx context.Context, place Place, seen quorum.Beat, d quorum
 			inst.Stop()
 			return tenure.release(h.ioTimeout())
 		}
-		if err := tenure.confirm(ctx, h.ioTimeout()); err != nil {
-			if ctx.Err() != nil {
-				continue
-			}
+		if err := confirm(ctx); err != nil {
 			return fmt.Errorf("the witness is lost: %w", err)
 		}
 		s := h.opt.Situation()

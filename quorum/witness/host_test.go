@@ -55,9 +55,11 @@ func newRig(t *testing.T) *rig {
 
 var errCable = errors.New("cable cut")
 
-func (r *rig) node(id uint64) *Host {
+func (r *rig) node(id uint64) *Host { return StartHost(r.options(id)) }
+
+func (r *rig) options(id uint64) Options {
 	name := string(rune('a' + id))
-	return StartHost(Options{
+	return Options{
 		ClusterID: cluster, Incarnation: r.incarnation, Voter: r.voter, Node: id, Every: 200 * time.Millisecond, Timing: timing,
 		Log: zap.NewNop(),
 		Open: func(context.Context) (Place, error) {
@@ -76,7 +78,7 @@ func (r *rig) node(id uint64) *Host {
 			r.voters <- v
 			return v, nil
 		},
-	})
+	}
 }
 
 func TestLeaderHostsAndIsFollowed(t *testing.T) {
@@ -102,6 +104,40 @@ func TestLeaderHostsAndIsFollowed(t *testing.T) {
 			t.Fatal("Confirm of the previous host's voter succeeded, want an error")
 		}
 	})
+}
+
+// slowLUN takes a while for each write, and abandons it if the context ends, as an iSCSI session does.
+type slowLUN struct{ disk.LUN }
+
+func (l slowLUN) WriteAt(ctx context.Context, p []byte, off int64) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(50 * time.Millisecond):
+		return l.LUN.WriteAt(ctx, p, off)
+	}
+}
+
+// TestStopDuringAWriteReleasesTheWitness stops the host at each phase of its heartbeat, and while its voter confirms a message.
+func TestStopDuringAWriteReleasesTheWitness(t *testing.T) {
+	for after := 10 * time.Millisecond; after < 400*time.Millisecond; after += 20 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t)
+			opt := r.options(1)
+			opt.Open = func(context.Context) (Place, error) { return OnLUN(slowLUN{r.mem.Nexus("slow")}, cluster), nil }
+			h := StartHost(opt)
+			v := <-r.voters
+			running, cancel := context.WithTimeout(t.Context(), after)
+			defer cancel()
+			_ = v.Confirm(running) // a voter that stops discards the result
+			<-running.Done()
+			h.Stop()
+			beat, _, err := readHead(t.Context(), OnLUN(r.mem.Nexus("reader"), cluster), cluster, 0)
+			if err != nil || !beat.Released || beat.Generation != 1 {
+				t.Errorf("heartbeat of a host that was stopped after %v = %+v, %v; want generation 1, released", after, beat, err)
+			}
+		})
+	}
 }
 
 func TestSilentHostIsFencedAndCannotSend(t *testing.T) {
