@@ -41,6 +41,8 @@ func (c *Core) campaignDelay(rank int) int {
 	switch {
 	case c.leader == raft.None:
 		return startTicks + rank
+	case c.hosting && c.lostQuorum && c.leader == c.cfg.ID:
+		return 0 // it has already led without a majority for an election timeout, and the leases do not last for a second one
 	case c.hosting:
 		return hostTicks
 	}

@@ -114,6 +114,7 @@ type Core struct {
 	hosting     bool
 	contact     bool // a leader was heard, or this voter led, since Voter last checked
 	keep        bool
+	lostQuorum  bool // this voter's last leadership ended because no majority responded
 }
 
 // NewCore starts a voter from the state in its log.
@@ -151,7 +152,11 @@ func (c *Core) Tick() {
 	c.sinceHup++
 	c.maintenanceDue = true
 	c.noteLead()
+	wasLeader := c.Leader()
 	c.rn.Tick()
+	if wasLeader && !c.Leader() { // raft.go, tickHeartbeat: only CheckQuorum ends a leadership in a tick
+		c.lostQuorum = true
+	}
 	if c.cfg.Witness {
 		c.transferToNode()
 	} else {
@@ -165,6 +170,7 @@ func (c *Core) noteLead() {
 		c.led = c.ticks
 		c.leader = c.cfg.ID
 		c.contact = true
+		c.lostQuorum = false
 	}
 }
 

@@ -138,6 +138,29 @@ func TestPowerCutsAreQuick(t *testing.T) {
 	}
 }
 
+// TestLossDuringAHandoverCostsNoLease checks the loss of the witness's host just as it has made the other node the leader. That node
+// never hears from a follower, and steps down at about the time at which it gets the witness.
+func TestLossDuringAHandoverCostsNoLease(t *testing.T) {
+	handOver := func(w *world, leader *node) []*node {
+		next := w.nodes[1-slices.Index(w.nodes, leader)]
+		voter := leader.clusterd.v
+		voter.do(func() { voter.v.Transfer(next.id) })
+		var cutOnceElected func()
+		cutOnceElected = func() {
+			if next.clusterd.v.v.Leader() {
+				leader.powerOff()
+				return
+			}
+			w.e.after(50*time.Microsecond, nil, cutOnceElected)
+		}
+		cutOnceElected()
+		return []*node{leader}
+	}
+	if c := suffer(t, blow{"handover", 2, handOver}); c.left[0] < 400*time.Millisecond {
+		t.Errorf("shortest remaining lease = %v, want at least 400ms", c.left[0])
+	}
+}
+
 // TestShortOutageCostsNoLease checks that no lease is lost if the leader's node freezes, or its clusterd is
 // down, for a second.
 func TestShortOutageCostsNoLease(t *testing.T) {
