@@ -42,6 +42,8 @@ type scenario struct {
 	quick bool
 	// fresh scenarios get their own lab, without a cluster or VM.
 	fresh bool
+	// alone scenarios are fresh ones that never run beside other labs, because they race with a lease or with a copy.
+	alone bool
 	// twoPaths scenarios have two storage networks, and share their own cluster.
 	twoPaths bool
 	// holds scenarios are fresh ones whose daemons can be held at a step (internal/hold).
@@ -70,7 +72,7 @@ func TestScenarios(t *testing.T) {
 		}
 		if sc.fresh {
 			t.Run(sc.name, func(t *testing.T) {
-				if !*all { // many other scenarios measure times, or load the CPUs on purpose
+				if !*all && !sc.alone { // many other scenarios measure times, or load the CPUs on purpose
 					t.Parallel()
 				}
 				var s *stage.Stage
