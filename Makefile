@@ -180,11 +180,11 @@ accessible: test-deps ## the accessibility of the console's pages, in a browser
 	QUORATE_ALL=1 $(TEST) -timeout=30m ./cluster/console -run=TestPagesAreAccessible
 
 .PHONY: sim
-sim: ## simulate clusters: the fixed seeds, or SEED=n with its event log
+sim: deps ## simulate clusters: the fixed seeds, or SEED=n with its event log
 	$(GO) run ./test/sim/run $(if $(SEED),-seed $(SEED))
 
 .PHONY: sim-mutants
-sim-mutants: ## inject one bug at a time into the product: the simulator must detect each
+sim-mutants: deps ## inject one bug at a time into the product: the simulator must detect each
 	$(VERBOSE_TEST) -tags=mutants ./test/sim -run=TestMutantsAreCaught -timeout=60m
 	$(VERBOSE_TEST) -tags=mutants ./cluster/api -run=TestMutantsAreCaught
 
@@ -195,14 +195,14 @@ space := $(empty) $(empty)
 comma := ,
 
 .PHONY: cover
-cover: ## coverage of the decision logic by its tests and the simulator: at least 90 %; MISSING=1 lists uncovered lines
+cover: deps ## coverage of the decision logic by its tests and the simulator: at least 90 %; MISSING=1 lists uncovered lines
 	@mkdir -p $(BIN)
 	$(GO) test -coverprofile=$(BIN)/cover-own.out $(PURE)
 	QUORATE_ALL=1 $(GO) test -run '^TestSeeds$$' -coverpkg=$(subst $(space),$(comma),$(PURE)) -coverprofile=$(BIN)/cover-sim.out ./test/sim
 	$(GO) run ./test/cover $(if $(MISSING),-missing) $(BIN)/cover-own.out $(BIN)/cover-sim.out
 
 .PHONY: sim-soak
-sim-soak: ## simulate fresh seeds on all CPUs, for HOURS=h simulated hours
+sim-soak: deps ## simulate fresh seeds on all CPUs, for HOURS=h simulated hours
 	@mkdir -p $(BIN)
 	$(GO) build -o $(BIN)/sim ./test/sim/run
 	$(BIN)/sim -hours $(or $(HOURS),100)
@@ -260,6 +260,7 @@ test-release: deps ## `make release`, its checksums and its components; a second
 
 .PHONY: test-ansible
 test-ansible: lab-deps ## the Ansible role on the lab: a cluster from an inventory, another server, an upgrade: 3 minutes
+	@.ci/packages ansible-core python3-apt
 	QUORATE_ANSIBLE=1 $(VERBOSE_TEST) -timeout=30m ./test/ansible
 
 .PHONY: test-dashboard
@@ -277,7 +278,7 @@ test-systemd: lab-deps ## units as resources of groups on a real systemd, in a Q
 
 .PHONY: test-servers
 test-servers: lab-deps package ## the package on two emulated Debian 13 servers with systemd and KVM; RUN=name or SKIP=name for some parts: two hours
-	@.ci/packages chromium lldpd samba
+	@.ci/packages chromium lldpd openssh-client samba
 	QUORATE_SERVERS=1 QUORATE_SERVERS_KEEP=$(KEEP) $(VERBOSE_TEST) -timeout=300m ./test/servers -run='TestServers/($(RUN))' \
 	  $(if $(SKIP),-skip='TestServers/($(SKIP))')
 
