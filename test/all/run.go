@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"quorate/test/lab/box"
 )
 
 // cleanupTime is how long an interrupted suite may take to end.
@@ -117,19 +119,35 @@ func (r *run) attempt(ctx context.Context, s suite, number int) (attempt, error)
 	cmd.Stdout, cmd.Stderr = log, log
 	// In its own process group, the suite gets a signal only after this program has noted the interruption.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
+	// A lab outlives the test that started it, and its load could fail the suites of the continued run.
+	var boxes []box.Box
+	cmd.Cancel = func() error {
+		found, err := box.StartedBy(cmd.Process.Pid)
+		r.warnOfLab(err)
+		boxes = found
+		return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM)
+	}
 	cmd.WaitDelay = cleanupTime
 	began := time.Now()
 	if err := cmd.Start(); err != nil {
 		return attempt{}, err
 	}
 	err = cmd.Wait()
+	for _, b := range boxes {
+		r.warnOfLab(b.Kill())
+	}
 	result := attempt{Passed: err == nil, Minutes: time.Since(began).Minutes(), Log: log.Name()}
 	tree, err := treeOf(ctx, r.source)
 	if err == nil && tree != r.tree {
 		err = fmt.Errorf("the source changed while %s ran, so it has no result; see `git status` and %s", s.name, log.Name())
 	}
 	return result, err
+}
+
+func (r *run) warnOfLab(err error) {
+	if err != nil {
+		fmt.Fprintf(r.out, "A lab of the interrupted suite may still run: %v\n", err)
+	}
 }
 
 // environment leaves out the variables that could narrow a suite, such as RUN. CI makes a test fail if it lacks a program or privilege.

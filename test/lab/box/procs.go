@@ -55,6 +55,21 @@ func Find(dir string) (map[string]int, error) {
 	return found, nil
 }
 
+// StartedBy returns the running boxes that a process or its descendants have started. It does not find a box whose starter has ended.
+func StartedBy(ancestor int) ([]Box, error) {
+	running, err := Find("")
+	var boxes []Box
+	for dir, pid := range running {
+		for pid != 0 && pid != ancestor {
+			pid = parent(pid)
+		}
+		if pid != 0 {
+			boxes = append(boxes, At(dir))
+		}
+	}
+	return boxes, err
+}
+
 // PID returns the host PID of the box's process 1, or 0 if the box is not running.
 func (b Box) PID() (int, error) {
 	found, err := Find(b.dir)
@@ -89,17 +104,33 @@ func members(ns string) ([]int, error) {
 	return out, nil
 }
 
-// state returns a process's state letter, or 0 if the process does not exist.
-func state(pid int) byte {
+// stat returns the fields after the name in proc_pid_stat(5), or none if the process does not exist.
+func stat(pid int) []string {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
-		return 0
+		return nil
 	}
 	// The name is in brackets and may contain anything.
-	if i := bytes.LastIndexByte(b, ')'); i >= 0 && i+2 < len(b) {
-		return b[i+2]
+	return strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
+}
+
+// state returns a process's state letter, or 0 if the process does not exist.
+func state(pid int) byte {
+	fields := stat(pid)
+	if len(fields) == 0 {
+		return 0
 	}
-	return 0
+	return fields[0][0]
+}
+
+// parent returns the PID of a process's parent, or 0 if there is none.
+func parent(pid int) int {
+	fields := stat(pid)
+	if len(fields) < 2 {
+		return 0
+	}
+	ppid, _ := strconv.Atoi(fields[1])
+	return ppid
 }
 
 // Hung reports whether the box is frozen.
