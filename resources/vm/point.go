@@ -384,8 +384,8 @@ func (p FromPoint) fill(tmp string, annexes newAnnexes, s Settings, text []byte,
 	return syncTree(tmp)
 }
 
-// publish gives the new directory its name. If a crash comes after the old VM was put aside, the restore
-// can be repeated.
+// publish gives the new directory its name. A crash right after Discard leaves that name without a directory, and the caller's
+// recovery must put the previous one back.
 func (p FromPoint) publish(tmp string, unlock func()) error {
 	if _, err := os.Lstat(p.Folder); err != nil || !p.Replace {
 		return publish(tmp, p.Folder)
@@ -403,16 +403,13 @@ func (p FromPoint) publish(tmp string, unlock func()) error {
 			return err
 		}
 	}
-	aside := deletedName(p.Folder)
-	if err := publish(p.Folder, aside); err != nil {
+	previous, err := replaceFolder(tmp, p.Folder)
+	if err != nil {
 		return err
-	}
-	if err := publish(tmp, p.Folder); err != nil {
-		return errors.Join(err, publish(aside, p.Folder))
 	}
 	unlock() // NFS keeps a directory with open files
 	if syncPath(filepath.Dir(p.Folder)) == nil {
-		_ = os.RemoveAll(aside) // the next sweep removes any leftovers
+		_ = os.RemoveAll(previous) // the next sweep removes any leftovers
 	}
 	return nil
 }
