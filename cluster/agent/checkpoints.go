@@ -18,6 +18,7 @@ func (a *Agent) newCheckpoints() *checkpoint.Worker {
 	if w.Folders != nil {
 		return w
 	}
+	w.PutBack = a.putBack
 	w.Folders = checkpoint.Server{
 		Machine: func(group string) *vm.Machine {
 			if mc, is := a.Machine(group).(*vm.Machine); is && !mc.Gone() {

@@ -490,7 +490,7 @@ func TestVMIsNotAddedWithoutItsImportedFiles(t *testing.T) {
 	r.must(nil, r.checkDone(vmSource{highlyAvailable: true, incomplete: true}, add()))
 }
 
-// A crash in the exchange of two VMs leaves the previous one in the trash, and its name in the cluster without a directory.
+// Before format 17, a crash in the exchange of two VMs leaves the previous one in the trash, and its name without a directory.
 func TestTrashFillsThePlaceOfALostDirectory(t *testing.T) {
 	r := newSourceRig(t)
 	r.addVM("Volume1", "web", sourceUUID)

@@ -34,6 +34,8 @@ type Worker struct {
 	DB      *replica.Database
 	Clock   Clock
 	Folders Folders
+	// PutBack gives a VM its previous directory, if the restore with that task has left it without one. It may be nil.
+	PutBack func(group string, task uint64) error
 
 	mu      sync.Mutex
 	merging map[string][2]int64 // by VM: bytes done, and total
@@ -83,6 +85,11 @@ func (w *Worker) Adopt(ctx context.Context, group, folder string) (*pb.Checkpoin
 
 // AdoptAfterRestore implements the action. A damaged list is left to the VM's next start, which reports it.
 func (w *Worker) AdoptAfterRestore(ctx context.Context, act cluster.AdoptAfterRestore) error {
+	if w.PutBack != nil {
+		if err := w.PutBack(act.Group, act.Task); err != nil {
+			return errors.Join(err, w.Clock.Wait(ctx, retryAfter, nil, nil))
+		}
+	}
 	if _, err := w.Adopt(ctx, act.Group, w.Node.HomeOf(act.Group)); err != nil && !replica.IsRefused(err) {
 		return errors.Join(err, w.Clock.Wait(ctx, retryAfter, nil, nil))
 	}

@@ -23,6 +23,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/notes"
 	"quorate/internal/catalog"
+	"quorate/internal/hold"
 	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/internal/trash"
@@ -179,11 +180,26 @@ func (m *Member) DeleteMachine(folder string, e trash.Entry) (id string, err err
 // ReplaceVia returns a function for vm.FromPoint.Discard, which stores the ID of the new trash entry in id.
 func (m *Member) ReplaceVia(volume, name string, id *string) func(folder string) (string, error) {
 	return func(folder string) (movedTo string, err error) {
-		if *id, err = m.Discard(volume, m.MachineEntry(trash.Replaced, name, folder), trash.Move(folder)); *id == "" {
+		entry := m.MachineEntry(trash.Replaced, name, folder)
+		entry.ReplacedBy = m.committedRestoreOf(name)
+		if *id, err = m.Discard(volume, entry, trash.Move(folder)); *id == "" {
 			return "", err
 		}
+		hold.At(context.Background(), "exchange", name)
 		return m.Bin(volume).Content(*id), err
 	}
+}
+
+// committedRestoreOf returns the task of the restore that is in its last step for a VM, or 0.
+func (m *Member) committedRestoreOf(name string) (task uint64) {
+	m.DB.View(func(s *pb.State) {
+		for _, t := range s.Claims {
+			if t.Machine == name && t.Operation == pb.Operation_OPERATION_RESTORE && t.Committed {
+				task = t.Id
+			}
+		}
+	})
+	return task
 }
 
 // TrashDisk makes a change that deletes a disk move the file to a volume's trash instead. Afterwards entry

@@ -85,6 +85,8 @@ type Entry struct {
 	Checkpoint CheckpointInfo  `json:"checkpoint,omitzero"`
 	// WithMachine marks a disk that was discarded with its VM, whose own entry is on another volume.
 	WithMachine bool `json:"with_machine,omitempty"`
+	// ReplacedBy is the task of the restore that has replaced the VM. It is 0 in entries of earlier versions.
+	ReplacedBy uint64 `json:"replaced_by,omitempty"`
 }
 
 // DiskInfo records how a disk was attached to its VM.

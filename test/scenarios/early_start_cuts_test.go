@@ -25,6 +25,10 @@ func earlyStartCuts() []scenario {
 		{name: "cuts-site-failover", nodes: 2, fresh: true, holds: true, play: cutSiteFailover, story: "a replica that takes over" + story},
 		{name: "cuts-replica-test", nodes: 2, fresh: true, holds: true, play: cutReplicaTest, story: "the test of a replica" + story},
 		{name: "cuts-import", nodes: 2, fresh: true, holds: true, play: cutImport, story: "a VM that is imported from one node's disk" + story},
+		{
+			name: "cuts-exchange", nodes: 2, fresh: true, holds: true, play: cutExchange,
+			story: "a restore loses the power of its node when the VM that it replaces is in the trash, and that VM returns",
+		},
 	}
 }
 
@@ -153,7 +157,8 @@ func (e earlyStart) cutEachPhase(system string) {
 	e.Tell("%d acknowledged writes over %d starts of the guest, none lost", len(said.Ticks), len(said.Boots))
 }
 
-func cutRestore(s *stage.Stage) {
+// restoreOverStoppedVM prepares a restore that replaces the lab's VM.
+func restoreOverStoppedVM(s *stage.Stage) earlyStart {
 	s.Create()
 	s.Furnish()
 	target := filepath.Join(s.Lab.Dir(), "nas")
@@ -162,7 +167,40 @@ func cutRestore(s *stage.Stage) {
 	s.Must("s1", "vm", "stop", stage.Machine)
 	s.Must("s1", "backup", "run", stage.Machine)
 	command := []string{"backup", "restore", stage.Machine, "--replace", "--yes", "--start"}
-	earlyStart{Stage: s, vm: stage.Machine, operation: "restore", command: command}.cutEachPhase(systemSum(s))
+	return earlyStart{Stage: s, vm: stage.Machine, operation: "restore", command: command}
+}
+
+func cutRestore(s *stage.Stage) {
+	restoreOverStoppedVM(s).cutEachPhase(systemSum(s))
+}
+
+func cutExchange(s *stage.Stage) {
+	e := restoreOverStoppedVM(s)
+	inTheTrash := e.hold("exchange")
+	ended := e.inBackground()
+	inTheTrash()
+	if out, code := s.Sh("s2", "ls /ClusterStorage/"+volume+"/"+e.vm); code == 0 {
+		s.Fatalf("the VM's directory has %s before the cut, want it in the trash", out)
+	}
+	e.cut("s1")
+	<-ended
+	s.Eventually("an event says that the VM has left the trash", func() error {
+		if events := s.Must("s2", "events", "-o", "json"); !strings.Contains(events, `"trash-restored"`) {
+			return errors.New(events)
+		}
+		return nil
+	})
+	s.Must("s2", "vm", "start", e.vm)
+	s.Counts()
+
+	s.Must("s2", "vm", "stop", e.vm)
+	s.Must("s2", "trash", "set", "--keep", "off")
+	s.Must("s2", "backup", "restore", e.vm, "--replace", "--yes")
+	s.Must("s2", "vm", "start", e.vm)
+	s.Counts()
+	if out, _ := s.Sh("s1", "cd /ClusterStorage/"+volume+" && ls -d ."+e.vm+".deleted-* 2>/dev/null"); out != "" {
+		s.Fatalf("a restore without the trash has left %s", out)
+	}
 }
 
 func stoppedReplica(a *stage.Stage) (b *stage.Stage) {
