@@ -33,9 +33,11 @@ var operationTitles = map[string]i18n.Phrase{
 	"disk-copy": i18n.Say("Copy of disks"), "attach": i18n.Say("Attached disks of a restore point"),
 	"reset": i18n.Say("Hard reset"), "pause": i18n.Say("Pausing"), "resume": i18n.Say("Resumption"),
 	"verify": i18n.Say("Verification of a backup"), "upload": i18n.Say("Upload"),
+	"offline-move": i18n.Say("Storage move"), "volume-drain": i18n.Say("Drain of a volume"),
+	"estate-import": i18n.Say("Import from a source"),
 }
 
-// subjectOf returns the VM of a task. An upload has none, so it is known by its file.
+// subjectOf returns the VM of a task. A task without one is known by its detail, such as the file of an upload.
 func subjectOf(t *apipb.TaskInfo) string { return cmp.Or(t.Machine, t.Detail) }
 
 func operationTitle(p *ui.Page, t *apipb.TaskInfo) string {
