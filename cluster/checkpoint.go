@@ -31,6 +31,7 @@ type (
 	// due.
 	WatchCheckpoints struct{ Group string }
 	// AdoptAfterRestore gives the database the checkpoints in a VM's directory, which an interrupted restore may have replaced.
+	// If the restore has left that directory in the trash, it is put back first.
 	AdoptAfterRestore struct {
 		Group string
 		Task  uint64

@@ -9442,7 +9442,7 @@ type UpdateRunRequest struct {
 	Packages   bool                   `protobuf:"varint,2300,opt,name=packages,proto3" json:"packages,omitempty"`                    // instead of a command: install the available updates of the system's packages
 	// Instead of a command, one of the next three names a system image. limit_ms is then the time in which a node must be proved after
 	// its boot; 0: 15 minutes. The call returns when each node has verified its copy.
-	ImageUpload   string `protobuf:"bytes,2400,opt,name=image_upload,json=imageUpload,proto3" json:"image_upload,omitempty"` // the ID of a finished ImageUpload on the called node
+	ImageUpload   string `protobuf:"bytes,2400,opt,name=image_upload,json=imageUpload,proto3" json:"image_upload,omitempty"` // This field has the ID of a finished ImageUpload on the called node.
 	ImageUrl      string `protobuf:"bytes,2401,opt,name=image_url,json=imageUrl,proto3" json:"image_url,omitempty"`          // http or https; it may contain a token
 	PreviousImage bool   `protobuf:"varint,2402,opt,name=previous_image,json=previousImage,proto3" json:"previous_image,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -14117,9 +14117,9 @@ type TaskInfo struct {
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	// start, stop, save, migration, storage-move, storage-cleanup, checkpoint, revert, merge, backup, replication, restore, clone,
 	// checkpoint-clone, create, import, rename, template, delete, settings-change, disk-change, restart, reset, pause,
-	// resume, disk-copy, attach, verify or upload.
+	// resume, disk-copy, attach, verify, upload, offline-move, volume-drain, estate-import or rehearsal.
 	Operation     string             `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
-	Machine       string             `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"` // empty for an upload
+	Machine       string             `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"` // empty for upload, volume-drain, estate-import and rehearsal
 	Detail        string             `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`   // such as "to Volume2"
 	CodedDetail   *messagepb.Message `protobuf:"bytes,3004,opt,name=coded_detail,json=codedDetail,proto3" json:"coded_detail,omitempty"`
 	State         string             `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`   // waiting, running, cancelling, done, failed, cancelled
@@ -25532,11 +25532,10 @@ type ResourceInfo struct {
 	LooksAliveMs    int64                  `protobuf:"varint,11,opt,name=looks_alive_ms,json=looksAliveMs,proto3" json:"looks_alive_ms,omitempty"`
 	IsAliveMs       int64                  `protobuf:"varint,12,opt,name=is_alive_ms,json=isAliveMs,proto3" json:"is_alive_ms,omitempty"`
 	TimeoutMs       int64                  `protobuf:"varint,13,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
-	Stays           bool                   `protobuf:"varint,14,opt,name=stays,proto3" json:"stays,omitempty"` // a failure of the resource does not fail the group over
-	// addresses are the addresses that a name resource resolves to.
-	Addresses     []string `protobuf:"bytes,340,rep,name=addresses,proto3" json:"addresses,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Stays           bool                   `protobuf:"varint,14,opt,name=stays,proto3" json:"stays,omitempty"`         // a failure of the resource does not fail the group over
+	Addresses       []string               `protobuf:"bytes,340,rep,name=addresses,proto3" json:"addresses,omitempty"` // to which a name resource resolves
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ResourceInfo) Reset() {
