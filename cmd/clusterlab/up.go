@@ -21,6 +21,9 @@ func (a *app) up() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := l.AwaitReady(cmd.Context()); err != nil {
+				return fmt.Errorf("%w; the lab is left for inspection, and clusterlab down removes it", err)
+			}
 			fmt.Fprintf(cmd.OutOrStdout(), "The lab is running in %s after %.1f s: nodes %v, SAN at %s.\n",
 				l.Dir(), time.Since(begin).Seconds(), l.Nodes(), lab.Portal)
 			if console {
@@ -32,7 +35,7 @@ func (a *app) up() *cobra.Command {
 	f := cmd.Flags()
 	f.IntVar(&o.Nodes, "nodes", 2, "number of nodes")
 	f.StringVar(&o.SAN, "san", lab.SANTgt, "iSCSI target of the SAN: tgt, or lio (of the Linux kernel, in a QEMU guest: slower and stricter)")
-	f.StringVar(&o.Bin, "bin", "", "directory with clusterd and noded (default: that of clusterlab)")
+	f.StringVar(&o.Bin, "bin", "", "directory with clusterd, noded and clusterctl (default: that of clusterlab)")
 	f.BoolVar(&o.NoDaemons, "no-daemons", false, "start nodes without clusterd and noded")
 	f.BoolVar(&console, "console", false, "make the web console reachable at 127.0.0.1:7443, or at a free port")
 	f.StringVar(&o.Cache, "cache", "", "directory for downloads")

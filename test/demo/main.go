@@ -103,7 +103,7 @@ func (d *demo) inLab(ctx context.Context, o lab.Options) (err error) {
 			err = errors.Join(err, fmt.Errorf("take the lab down: %w", down))
 		}
 	}()
-	if err := d.ready(ctx); err != nil {
+	if err := d.lab.AwaitReady(ctx); err != nil {
 		return err
 	}
 	fmt.Fprintf(d.out, "The lab is up: nodes %s, SAN at %s.\n", strings.Join(d.lab.Nodes(), ", "), lab.Portal)

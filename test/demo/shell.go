@@ -55,34 +55,13 @@ func (d *demo) ctlOn(ctx context.Context, host string, args ...string) (string, 
 
 // ask runs a clusterctl command on s1 without showing it. The error includes the command's error output.
 func (d *demo) ask(ctx context.Context, args ...string) ([]byte, error) {
-	return d.askOn(ctx, first, args...)
-}
-
-// askOn is like ask, but runs on the given node.
-func (d *demo) askOn(ctx context.Context, node string, args ...string) ([]byte, error) {
 	var out, complaint bytes.Buffer
 	argv := append([]string{"clusterctl"}, args...)
-	code, err := d.lab.Exec(ctx, node, argv, box.Stdio{Out: &out, Err: &complaint})
+	code, err := d.lab.Exec(ctx, first, argv, box.Stdio{Out: &out, Err: &complaint})
 	if err == nil && code != 0 {
-		err = fmt.Errorf("`%s` on %s exited with status %d: %s", strings.Join(argv, " "), node, code, strings.TrimSpace(complaint.String()))
+		err = fmt.Errorf("`%s` on %s exited with status %d: %s", strings.Join(argv, " "), first, code, strings.TrimSpace(complaint.String()))
 	}
 	return out.Bytes(), err
-}
-
-// ready waits until clusterd responds on every node. The lab only waits until the daemons are started.
-func (d *demo) ready(ctx context.Context) error {
-	for _, node := range d.lab.Nodes() {
-		err := until(ctx, readyLimit, "clusterd responds on "+node, func(ctx context.Context) (string, error) {
-			if _, err := d.askOn(ctx, node, "node", "show"); err != nil {
-				return err.Error(), nil
-			}
-			return "", nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // pollInterval is the interval at which conditions are polled.

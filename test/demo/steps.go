@@ -24,7 +24,6 @@ const (
 
 // Timeouts.
 const (
-	readyLimit    = 30 * time.Second
 	bootLimit     = 90 * time.Second // for a VM without KVM on a busy host
 	failoverLimit = 60 * time.Second
 	tickLimit     = 20 * time.Second

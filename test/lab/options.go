@@ -66,7 +66,7 @@ type Options struct {
 	TwoPaths bool `json:"two_paths,omitempty"`
 	// BlockSize is the size of the LUNs' logical blocks in bytes: 0 for 512, or 4096, which needs SANTgt.
 	BlockSize int `json:"block_size,omitempty"`
-	// Bin is the directory of clusterd and noded, by default that of the running program. It is added to the
+	// Bin is the directory of clusterd, noded and clusterctl, by default that of the running program. It is added to the
 	// nodes' PATH.
 	Bin string `json:"bin"`
 	// NoDaemons starts nodes without clusterd and noded.
