@@ -158,7 +158,7 @@ chaos: lab-deps ## random commands and faults on the lab; SEED=n MINUTES=5 FAULT
 
 .PHONY: race
 race: test-deps ## the packages with goroutines under the race detector, without the longest tests; RACE_FLAGS= for all
-	$(RUNNER) -- -race $(RACE_FLAGS) -count=1 -vet=off -p=3 -parallel=4 -timeout=40m $(CONCURRENT)
+	$(RUNNER) -- -race $(RACE_FLAGS) -count=1 -vet=off -p=3 -parallel=4 -timeout=$(if $(RACE_FLAGS),40m,80m) $(CONCURRENT)
 
 .PHONY: race-quick
 race-quick: ## the same without the packages that take longest
