@@ -32,10 +32,16 @@ type server struct {
 
 func (s *server) path(suffix string) string { return s.bed.dir + "/state/" + s.name + "." + suffix }
 
+// processGroup is that of the emulator which was started last, or 0 if that is known to have ended.
+func (s *server) processGroup() int {
+	text, _ := os.ReadFile(s.path("pid"))
+	group, _ := strconv.Atoi(string(text))
+	return group
+}
+
 // pid returns the ID of the emulator, or 0 if the server is off.
 func (s *server) pid() int {
-	text, _ := os.ReadFile(s.path("pid"))
-	pid, _ := strconv.Atoi(string(text))
+	pid := s.processGroup()
 	if argv, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); !bytes.Contains(argv, []byte(s.path("qmp"))) {
 		return 0
 	}
@@ -130,7 +136,25 @@ func (s *server) awaitPower(t *testing.T, on bool) {
 		}
 		return nil
 	})
+	if group := s.processGroup(); !on && group != 0 {
+		awaitEndOfGroup(t, group)
+		must(t, os.Remove(s.path("pid")))
+	}
 	s.disconnect()
+}
+
+// awaitEndOfGroup waits until an emulator has released its taps and disks, which the next one needs. Its empty arguments do not show that:
+// a thread gives up its memory before its files, and then becomes a zombie (Linux, kernel/exit.c, do_exit). An appliance's emulator also
+// outlives the shell that restarts it.
+func awaitEndOfGroup(t *testing.T, group int) {
+	t.Helper()
+	living := regexp.MustCompile(fmt.Sprintf(`(?m)^ *%d +[^ZX ].*`, group))
+	await(t, "the end of the emulator's threads", func() error {
+		if thread := living.FindString(local(t, "ps", "-eL", "-o", "pgid,state,tid,comm")); thread != "" {
+			return fmt.Errorf("ps still lists %q", thread)
+		}
+		return nil
+	})
 }
 
 // monitor connects to the emulator. Close the connection before the next call.

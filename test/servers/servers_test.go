@@ -110,11 +110,17 @@ func runParts(t *testing.T, parts []part, images func(*testing.T) (tree, image s
 }
 
 func (b *bed) keepLogsOfFailure(t *testing.T, part string) {
+	if !t.Failed() {
+		return
+	}
 	for _, s := range b.servers() {
-		if t.Failed() && s.powered() {
-			logs, _ := s.try("journalctl -b -n 3000 -o short-precise; clusterctl status || true; clusterctl events")
-			path := b.dir + "/" + part + "." + s.name + ".log"
-			t.Logf("the journal and the events of %s are in %s (%v)", s.name, path, os.WriteFile(path, []byte(logs), 0o644))
+		if !s.powered() {
+			output, _ := os.ReadFile(s.path("emulator")) // the server may never have been on
+			t.Logf("%s is off; its emulator wrote:\n%s", s.name, output)
+			continue
 		}
+		logs, _ := s.try("journalctl -b -n 3000 -o short-precise; clusterctl status || true; clusterctl events")
+		path := b.dir + "/" + part + "." + s.name + ".log"
+		t.Logf("the journal and the events of %s are in %s (%v)", s.name, path, os.WriteFile(path, []byte(logs), 0o644))
 	}
 }
