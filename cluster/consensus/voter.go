@@ -77,12 +77,13 @@ type Voter struct {
 	lead, follow time.Duration        // lengths of a tick
 	rounds       map[uint64]time.Time // start times of the read rounds in progress
 	nextID       uint64
+	responded    map[uint64]int // the tick at which each member last responded to this voter as its leader
 	silence      silence
 }
 
 // NewVoter starts a voter from the state in its log.
 func NewVoter(cfg VoterConfig) (*Voter, error) {
-	v := &Voter{cfg: cfg, lead: cfg.TickEvery, follow: cfg.TickEvery, rounds: map[uint64]time.Time{}}
+	v := &Voter{cfg: cfg, lead: cfg.TickEvery, follow: cfg.TickEvery, rounds: map[uint64]time.Time{}, responded: map[uint64]int{}}
 	core := cfg.CoreConfig
 	core.Send = func(ms []*raftpb.Message) {
 		v.silence.stamp(ms)
@@ -132,7 +133,21 @@ func (v *Voter) Step(m *raftpb.Message, generation uint64) error {
 		return ErrOutdated
 	}
 	v.noteVote(m)
+	if typ := m.GetType(); typ == raftpb.MsgHeartbeatResp || typ == raftpb.MsgAppResp {
+		v.responded[m.GetFrom()] = v.ticks
+	}
 	return v.Core.Step(m)
+}
+
+// activeTicks is the number of ticks for which a response keeps its member active, whatever raft says.
+const activeTicks = electionTicks / 2
+
+// isActive returns Member.Active. raft's flag alone is not enough: each check of the quorum clears it for all members (raft.go,
+// stepLeader, MsgCheckQuorum), and the response that sets it again may not be observed before the next tick.
+func (v *Voter) isActive(id uint64, pr tracker.Progress) bool {
+	at, responded := v.responded[id]
+	recent := pr.RecentActive || responded && v.ticks-at < activeTicks
+	return recent && pr.State != tracker.StateSnapshot
 }
 
 // Read requests the index at which a read is linearizable. The result appears in the Output of a later
@@ -209,7 +224,7 @@ func (v *Voter) observe(at time.Time) (elected bool) {
 	if now.IsLeader {
 		now.Members = make([]Member, 0, len(now.Voters)+len(now.Outgoing)+len(now.Learners))
 		v.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-			now.Members = append(now.Members, Member{ID: id, Active: pr.RecentActive && pr.State != tracker.StateSnapshot, Match: pr.Match})
+			now.Members = append(now.Members, Member{ID: id, Active: v.isActive(id, pr), Match: pr.Match})
 		})
 	} else {
 		clear(v.rounds)
