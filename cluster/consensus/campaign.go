@@ -35,6 +35,15 @@ func (c *Core) campaignIfDue(witnessCame bool) {
 	}
 }
 
+// campaignIfOnlyVoter elects a witness that is the only voter. No node can campaign then, and raft's own timer would begin after the
+// takeover, so the nodes' leases would expire before it fires.
+func (c *Core) campaignIfOnlyVoter() {
+	alone := slices.Equal(c.conf.GetVoters(), []uint64{c.cfg.ID}) && len(c.conf.GetVotersOutgoing()) == 0
+	if alone && c.rn.BasicStatus().RaftState == raft.StateFollower {
+		_ = c.rn.Campaign()
+	}
+}
+
 // campaignDelay returns the number of leaderless ticks after which this voter campaigns. Two ranks share a tick:
 // the voter whose tick comes later gets the other's vote.
 func (c *Core) campaignDelay(rank int) int {

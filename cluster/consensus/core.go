@@ -158,6 +158,7 @@ func (c *Core) Tick() {
 		c.lostQuorum = true
 	}
 	if c.cfg.Witness {
+		c.campaignIfOnlyVoter()
 		c.transferToNode()
 	} else {
 		c.campaignIfDue(false)

@@ -26,6 +26,8 @@ type admin struct {
 func (w *world) initialConfig(do func(*pb.Command)) {
 	mode := quorum.Choose(len(w.nodes), []quorum.Candidate{{ID: "q", Size: quorum.MinWitnessSize, SeenBy: len(w.nodes)}}).Mode
 	switch {
+	case w.opt.diskOnly:
+		do(w.quorumSet(pb.QuorumMode_QUORUM_MODE_DISK_ONLY, ""))
 	case w.folder != "":
 		do(w.quorumSet(pb.QuorumMode_QUORUM_MODE_NODE_AND_SHARE_MAJORITY, w.folder))
 	case mode == quorum.NodeAndDiskMajority:

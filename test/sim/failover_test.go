@@ -34,14 +34,25 @@ const (
 )
 
 // suffer simulates several clusters under a repeated failure.
-func suffer(t *testing.T, b blow) (c cost) {
+func suffer(t *testing.T, b blow) cost {
 	t.Helper()
+	return sufferWith(t, b, Options{})
+}
+
+// sufferWith is like suffer, for clusters with further options.
+func sufferWith(t *testing.T, b blow, opt Options) (c cost) {
+	t.Helper()
+	opt.Nodes = b.nodes
+	opt.Groups = 1
+	opt.Length = (blows + 1) * blowEvery
+	opt.script = func(w *world) {
+		for i := range time.Duration(blows) {
+			w.e.after((i+1)*blowEvery-w.e.between(0, time.Second), nil, func() { c.follow(t, w, b) })
+		}
+	}
 	for seed := range uint64(*blowSeeds) {
-		r := Run(Options{Seed: seed + 1, Nodes: b.nodes, Groups: 1, Length: (blows + 1) * blowEvery, script: func(w *world) {
-			for i := range time.Duration(blows) {
-				w.e.after((i+1)*blowEvery-w.e.between(0, time.Second), nil, func() { c.follow(t, w, b) })
-			}
-		}})
+		opt.Seed = seed + 1
+		r := Run(opt)
 		if r.Violation != nil {
 			t.Fatalf("seed %d: %v", r.Seed, r.Violation)
 		}
@@ -55,7 +66,7 @@ func suffer(t *testing.T, b blow) (c cost) {
 
 // follow injects the failure once, observes for six seconds, and restores power.
 func (c *cost) follow(t *testing.T, w *world, b blow) {
-	i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.clusterd.v.v.Status().IsLeader })
+	i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.clusterd.leading().IsLeader })
 	if i < 0 {
 		t.Errorf("there is no leader at %v", w.e.now)
 		return
@@ -132,6 +143,17 @@ func TestPowerCutsAreQuick(t *testing.T) {
 				t.Errorf("time until fenced: median %v, maximum %v, want at most 2.45s and 4s", median, most)
 			}
 			if c.left[0] < 400*time.Millisecond {
+				t.Errorf("shortest remaining lease = %v, want at least 400ms", c.left[0])
+			}
+		})
+	}
+}
+
+// TestLossOfTheOnlyVoterCostsNoLease checks the loss of the witness's host in the mode disk-only, where no node can campaign.
+func TestLossOfTheOnlyVoterCostsNoLease(t *testing.T) {
+	for _, b := range []blow{{"of two", 2, cutting(true, 0)}, {"of three", 3, cutting(true, 0)}} {
+		t.Run(b.name, func(t *testing.T) {
+			if c := sufferWith(t, b, Options{diskOnly: true}); c.left[0] < 400*time.Millisecond {
 				t.Errorf("shortest remaining lease = %v, want at least 400ms", c.left[0])
 			}
 		})

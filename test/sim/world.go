@@ -49,6 +49,8 @@ type Options struct {
 	// script, if a test sets it, replaces all faults and administrators. The cluster has the normal profile
 	// and the newest binaries.
 	script func(*world)
+	// diskOnly starts the cluster with the witness as its only voter.
+	diskOnly bool
 	// notUpgraded starts a scripted cluster with the database format before cluster.LeaseFormat. untimed
 	// gives the nodes binaries of that format too.
 	notUpgraded, untimed bool
