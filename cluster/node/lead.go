@@ -113,18 +113,6 @@ func (m *part) LeaderNode() uint64 {
 	return st.Leader
 }
 
-// transferLeadership transfers leadership to a voter, and waits until this node is no longer the leader.
-func (m *part) transferLeadership(ctx context.Context, to uint64) {
-	m.raft.Transfer(to)
-	for m.raft.Status().IsLeader {
-		select {
-		case <-m.raft.Changed():
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
 // runController runs the controller once, and returns Decisions.Again.
 func (m *part) runController(
 	c *cluster.Controller, st consensus.Status, quiet time.Duration, busy *agent.Lanes, wg *sync.WaitGroup,

@@ -315,12 +315,16 @@ func (n *Node) Joined() (*member.Member, error) {
 func (n *Node) Stop() {
 	n.stopped.Do(func() {
 		close(n.ended)
+		grace := time.Second // for requests in progress
 		// Transfer leadership first, so that the other nodes need not wait for an election timeout.
 		if m := n.current(); m != nil {
 			m.handOver()
+			if m.leadsOtherNodes() {
+				grace = 0 // a leader grants no lease while its servers shut down, and nobody else can until it has stopped
+			}
 		}
 		for _, h := range n.http {
-			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+			ctx, cancel := context.WithTimeout(context.Background(), grace)
 			if h.Shutdown(ctx) != nil {
 				_ = h.Close()
 			}

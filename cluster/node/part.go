@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -182,6 +181,7 @@ func (m *part) start(fresh bool) error {
 	m.wg.Go(m.findLost)
 	m.wg.Go(m.syncTimings)
 	m.wg.Go(m.runLeader)
+	m.wg.Go(m.relieveEarlierLeader)
 	m.wg.Go(m.hosting.run)
 	m.wg.Go(m.watchReplica)
 	m.wg.Go(m.reportFacts)
@@ -320,22 +320,6 @@ func (m *part) syncPeers() {
 			return
 		case <-next:
 		case <-time.After(time.Second):
-		}
-	}
-}
-
-// handOver transfers leadership to another node before shutdown.
-func (m *part) handOver() {
-	st := m.raft.Status()
-	if !st.IsLeader {
-		return
-	}
-	ctx, cancel := context.WithTimeout(m.ctx, m.timings().Long.Election)
-	defer cancel()
-	for _, other := range st.Members { // in ID order
-		if id := other.ID; id != m.id.NodeID && id < consensus.FirstWitness && other.Active && slices.Contains(st.Voters, id) {
-			m.transferLeadership(ctx, id)
-			return
 		}
 	}
 }

@@ -72,6 +72,9 @@ func roll(t *testing.T, from string) {
 	boots := len(s.Console().Boots)
 	s.Home("s1")
 	s.Home("s2")
+	if formatOf(s, "s2").Format < cluster.Format {
+		s.AwaitLeader("s2") // it relieves a leader of an earlier release
+	}
 	s.Upgrade("s1")
 	s.Healthy()
 	s.Eventually("both nodes report their capabilities", func() error {

@@ -56,6 +56,10 @@ func daemonScenarios() []scenario {
 			play: clusterdHangs,
 		},
 		scenario{
+			name: "leader-stops", story: "the leader's clusterd is stopped, on each node in turn; the VM on the other node is unaffected", nodes: 2,
+			play: leaderStops,
+		},
+		scenario{
 			name: "noded-upgraded", story: "noded on the VM's node is replaced by a new process; the VM's I/O stalls briefly", nodes: 2,
 			play: nodedUpgraded,
 		},
@@ -73,6 +77,20 @@ func daemonScenarios() []scenario {
 			play: machineCrashes,
 		},
 	)
+}
+
+func leaderStops(s *stage.Stage) {
+	for range 2 {
+		q, err := s.QuorumOf("s1")
+		s.Check(err)
+		other := s.Other(q.Leader)
+		checkVMUnaffected(s, other, func() {
+			s.Signal(q.Leader, "clusterd", syscall.SIGTERM)
+			s.AwaitLeader(other)
+			s.Counts()
+			s.StartDaemon(q.Leader, "clusterd")
+		})
+	}
 }
 
 func clusterdHangs(s *stage.Stage) {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"quorate/test/stage"
 )
@@ -27,6 +28,11 @@ func witnessScenarios() []scenario {
 			name: "disk-only-host-dies", story: "only the witness votes, and its host dies: the other node takes over the witness and has quorum",
 			nodes: 2, fresh: true,
 			play: diskOnlyHostDies,
+		},
+		{
+			name:  "disk-only-host-stops",
+			story: "only the witness votes, and clusterd on its host is stopped; the VM on the other node is unaffected", nodes: 2,
+			play: diskOnlyHostStops,
 		},
 		{
 			name:  "witness-replaced",
@@ -86,6 +92,24 @@ func diskOnlyHostDies(s *stage.Stage) {
 			err = fmt.Errorf("%v", st.Nodes)
 		}
 		return err
+	})
+}
+
+// diskOnlyHostStops stops a leader that has no voter to hand over to.
+func diskOnlyHostStops(s *stage.Stage) {
+	s.Must("s1", "quorum", "set", "disk-only")
+	s.Voting("s1", "the witness")
+	q, err := s.QuorumOf("s1")
+	s.Check(err)
+	host := q.Witness.Host
+	other := s.Other(host)
+	checkVMUnaffected(s, other, func() {
+		s.Signal(host, "clusterd", syscall.SIGTERM)
+		s.AwaitLeader(other)
+		s.Counts()
+		s.StartDaemon(host, "clusterd")
+		s.Must(other, "quorum", "set", "node-and-disk-majority")
+		s.Voting(other, "s1", "s2", "the witness")
 	})
 }
 

@@ -55,6 +55,18 @@ func (q Quorum) Voters() []string {
 	return out
 }
 
+// AwaitLeader waits until a node says that it is the leader.
+func (s *Stage) AwaitLeader(node string) {
+	s.t.Helper()
+	s.Eventually(node+" is the leader", func() error {
+		q, err := s.QuorumOf(node)
+		if err == nil && (q.Stale || q.Leader != node) {
+			err = fmt.Errorf("the leader is %q (stale: %v)", q.Leader, q.Stale)
+		}
+		return err
+	})
+}
+
 // QuorumOf returns the quorum status as a node sees it.
 func (s *Stage) QuorumOf(node string) (q Quorum, err error) {
 	s.t.Helper()
