@@ -101,7 +101,7 @@ func (s *server) powerOn(t *testing.T) {
 }
 
 func (s *server) start(t *testing.T, argv []string) {
-	s.disconnect()
+	s.awaitPower(t, false) // a server that has just gone off by itself may still hold its taps
 	pid := s.bed.spawn(t, s.path("emulator"), nil, argv...)
 	must(t, os.WriteFile(s.path("pid"), []byte(strconv.Itoa(pid)), 0o644))
 	s.awaitPower(t, true) // /proc shows the arguments only when exec is complete
@@ -137,7 +137,10 @@ func (s *server) awaitPower(t *testing.T, on bool) {
 		return nil
 	})
 	if group := s.processGroup(); !on && group != 0 {
-		awaitEndOfGroup(t, group)
+		// The emulator has no arguments any more, so a process that has some got its ID after the whole group had ended.
+		if argv, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", group)); len(argv) == 0 {
+			awaitEndOfGroup(t, group)
+		}
 		must(t, os.Remove(s.path("pid")))
 	}
 	s.disconnect()
