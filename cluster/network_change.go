@@ -48,6 +48,11 @@ func (d *Database) checkNetworkChange(want *pb.Update) *pb.Result {
 	case d.s.Quorum.GetMode() == pb.QuorumMode_QUORUM_MODE_DISK_ONLY:
 		return refuse(pb.Code_CODE_REFUSED, catalog.PlanNeedsOtherQuorum.With())
 	}
+	for _, at := range want.Nodes {
+		if n := d.s.Nodes[at.Node]; quarantined(n) {
+			return refuse(pb.Code_CODE_REFUSED, catalog.UpdateNodeQuarantined.With(n.Name))
+		}
+	}
 	return nil
 }
 

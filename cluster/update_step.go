@@ -48,6 +48,9 @@ func (c *Controller) update(in Input) []*pb.Command {
 	if at.Step == pb.UpdateStep_UPDATE_STEP_DRAIN && n != nil && !draining(n) {
 		return []*pb.Command{updateStop(u, at, catalog.ResumedBeforeCommand.With(n.Name))}
 	}
+	if at.Step <= pb.UpdateStep_UPDATE_STEP_DRAIN && n != nil && quarantined(n) && canTurnBack(u) {
+		return []*pb.Command{updateStop(u, at, catalog.UpdateNodeQuarantined.With(n.Name))} // its trial could only fail
+	}
 	lacks := CodedUpdateWaits(in.State)
 	stands, never := hasQuorumWithout(in, at.Node)
 	if u.Image != nil && len(in.State.Nodes) == 1 { // its VMs are saved or stopped, so nothing needs the quorum

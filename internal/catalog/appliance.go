@@ -28,9 +28,6 @@ var (
 		"the time for the proof of a node must be from {least} to {most}, not {given}")
 	OnlyNodeNeedsForce = refusalOf("force", "only-node-needs-force",
 		"{node} is the only node, so its VMs cannot keep running: choose --force save or --force stop")
-	ImageForQuarantinedNode = phrase("image-for-quarantined-node",
-		"{node} is quarantined, so it cannot be proved: wait, or run `{action}`",
-		"node quarantine clear {node:sh}")
 	ImageFormatTooOld = phrase("image-format-too-old",
 		"the image {version} supports database format {supported}, and the cluster has format {format}: use a newer image")
 	ImageRunsAlready     = phrase("image-runs-already", "the nodes already run this image of version {version}")

@@ -25,6 +25,9 @@ var (
 	UpdateWithoutNodes = phrase("update-without-nodes", "the update names no node")
 	UpdateTimeRange    = phrase("update-time-range",
 		"the command and each other step of an update may take from {min_update_time} to {max_update_time}, not {limit} and {patience}")
+	UpdateNodeQuarantined = phrase("update-node-quarantined",
+		"{node} is quarantined, so it cannot be proved: wait, or run `{action}`",
+		"node quarantine clear {node:sh}")
 	UpdateNamesNodeTwice   = phrase("update-names-node-twice", "the update names {node} twice")
 	UpdateNeedsAllNodes    = phrase("update-needs-all-nodes", "{node} is not up: all nodes must be up when an update begins")
 	UpdateAdvanced         = phrase("update-advanced", "the update has already advanced")

@@ -51,7 +51,7 @@ func CheckNodes(s *pb.State, u *pb.Update) error {
 		case n.State != pb.NodeState_NODE_STATE_UP:
 			return catalog.UpdateNeedsAllNodes.Err(n.Name)
 		case n.QuarantinedMs != 0:
-			return catalog.ImageForQuarantinedNode.Err(n.Name)
+			return catalog.UpdateNodeQuarantined.Err(n.Name)
 		case len(s.Nodes) == 1 && u.Force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED:
 			return catalog.OnlyNodeNeedsForce.Err(n.Name)
 		}
