@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -118,12 +119,24 @@ func (l slowLUN) WriteAt(ctx context.Context, p []byte, off int64) error {
 	}
 }
 
+// bubbleClock has locks that may be held during a slow write. synctest's clock does not advance while a goroutine waits for a sync.Mutex
+// (package testing/synctest, "Blocking").
+type bubbleClock struct{ realClock }
+
+func (bubbleClock) NewLock() sync.Locker { return make(channelLock, 1) }
+
+type channelLock chan struct{}
+
+func (l channelLock) Lock()   { l <- struct{}{} }
+func (l channelLock) Unlock() { <-l }
+
 // TestStopDuringAWriteReleasesTheWitness stops the host at each phase of its heartbeat, and while its voter confirms a message.
 func TestStopDuringAWriteReleasesTheWitness(t *testing.T) {
 	for after := 10 * time.Millisecond; after < 400*time.Millisecond; after += 20 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t)
 			opt := r.options(1)
+			opt.Clock = bubbleClock{}
 			opt.Open = func(context.Context) (Place, error) { return OnLUN(slowLUN{r.mem.Nexus("slow")}, cluster), nil }
 			h := StartHost(opt)
 			v := <-r.voters
