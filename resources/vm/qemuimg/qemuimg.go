@@ -91,6 +91,7 @@ func (c Command) Run(ctx context.Context) error {
 		if err := c.enter(); err != nil {
 			return fmt.Errorf("cannot isolate qemu-img from the host's files, which needs root and Linux 5.2: %w", err)
 		}
+		defer c.detachFiles()
 		if err := child.Start(cmd); err != nil {
 			return err
 		}
@@ -184,6 +185,16 @@ func (c Command) enter() error {
 		return err
 	}
 	return dropCapabilities()
+}
+
+// detachFiles unmounts the files that enter has mounted. The end of the thread would do that too, but only after Run has returned. Until
+// then a file that the caller removes would keep its space (unlink(2)).
+func (c Command) detachFiles() {
+	for _, f := range c.Files {
+		if f.File != nil {
+			_ = unix.Unmount(f.Name, unix.MNT_DETACH) // after an error the thread's end releases it
+		}
+	}
 }
 
 // tree is a clone of a mount that is attached nowhere yet, with its name in the new root.
