@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	// reliableHandoverFormat is the first database format whose programs always hand the leadership over when they stop.
+	// reliableHandoverFormat is the first database format whose programs can stop as the leader at no cost to the other nodes' leases.
 	reliableHandoverFormat = 17
 	// reliefCheckEvery is how often a node checks whether it should relieve the leader.
 	reliefCheckEvery = 250 * time.Millisecond
-	// reliefRetryAfter is the pause after a request for the leadership. It is long, since a transfer that fails keeps the leader from
-	// accepting commands for an election timeout (raft.go, stepLeader, leadTransferee).
+	// reliefRetryAfter is the pause after the first request for the leadership. It is long, and doubles with each request, since a transfer
+	// that fails keeps the leader from accepting commands for an election timeout (raft.go, stepLeader, leadTransferee).
 	reliefRetryAfter = 15 * time.Second
 )
 
@@ -70,7 +70,7 @@ func (m *part) leadsOtherNodes() bool {
 // relieveEarlierLeader takes the leadership from a node of an earlier release, once. Such a leader sometimes stops without a handover,
 // and the other nodes then lose their leases. So it must not lead when it is upgraded.
 func (m *part) relieveEarlierLeader() {
-	var asked time.Time
+	var pace reliefPace
 	for {
 		st := m.raft.Status()
 		var upgraded, due bool
@@ -81,10 +81,9 @@ func (m *part) relieveEarlierLeader() {
 		if upgraded || st.IsLeader {
 			return
 		}
-		if due && time.Since(asked) >= reliefRetryAfter {
+		if due && pace.admit(time.Now()) {
 			m.log.Info("asking the leader, which has an earlier version, to hand over", zap.Uint64("leader", st.Leader))
 			m.raft.Transfer(m.id.NodeID) // a follower forwards this to its leader (raft.go, stepFollower)
-			asked = time.Now()
 		}
 		select {
 		case <-m.ctx.Done():
@@ -94,6 +93,22 @@ func (m *part) relieveEarlierLeader() {
 		case <-time.After(reliefCheckEvery):
 		}
 	}
+}
+
+// reliefPace spaces the requests for the leadership.
+type reliefPace struct {
+	next  time.Time
+	pause time.Duration
+}
+
+// admit reports whether a request may be made now, and if so counts it.
+func (p *reliefPace) admit(now time.Time) bool {
+	if now.Before(p.next) {
+		return false
+	}
+	p.pause = max(2*p.pause, reliefRetryAfter)
+	p.next = now.Add(p.pause)
+	return true
 }
 
 // shouldRelieve reports whether the node whose voter has the status st is ready to lead, and follows a node of an earlier release.

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
@@ -33,5 +35,19 @@ func TestOnlyAReadyNodeRelievesOnlyAnEarlierLeader(t *testing.T) {
 		if got := shouldRelieve(s, st); got != c.want {
 			t.Errorf("shouldRelieve with %s = %v, want %v", c.name, got, c.want)
 		}
+	}
+}
+
+func TestNodeThatCannotWinAsksEverLessOften(t *testing.T) {
+	var pace reliefPace
+	var asked []int
+	began := time.Now()
+	for second := range 3600 {
+		if pace.admit(began.Add(time.Duration(second) * time.Second)) {
+			asked = append(asked, second)
+		}
+	}
+	if want := []int{0, 15, 45, 105, 225, 465, 945, 1905}; !slices.Equal(asked, want) {
+		t.Errorf("the node asked in the seconds %v of an hour, want %v", asked, want)
 	}
 }
