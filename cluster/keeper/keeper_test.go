@@ -382,6 +382,23 @@ func TestIdleNodeNoticesItsLostPath(t *testing.T) {
 	wait.For(t, "the path is back", func() bool { return reason() == "" })
 }
 
+// TestIdleNodeFencesAfterTheLossOfItsSession checks that a node without I/O registers its key again on a target
+// that ties keys to sessions. Otherwise the target would refuse its PREEMPT.
+func TestIdleNodeFencesAfterTheLossOfItsSession(t *testing.T) {
+	r := newRig(t)
+	a, b := r.start(1, 1), r.start(2, 1)
+	r.format(a)
+	r.attach(a, 0x101, a, 1)
+	r.attach(b, 0x102, a, 1)
+	r.coordinate(a, 1)
+	r.lun.Relogin(b.nexus, false)
+	request := &keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x101, VictimNode: 1}
+	must(t, wait.Poll(t.Context(), time.Minute, func() error { // the agent repeats this call too
+		_, err := b.api.FenceKey(background, connect.NewRequest(request))
+		return err
+	}))
+}
+
 // TestCoordinatorOnAnotherNetwork checks that a coordinator is reached at its second address when the first
 // does not respond.
 func TestCoordinatorOnAnotherNetwork(t *testing.T) {

@@ -678,7 +678,8 @@ func (a *attached) relinquish() error {
 	return err
 }
 
-// metadata writes metadata on the coordinator. On other nodes it probes the path to the LUN.
+// metadata writes metadata on the coordinator. On other nodes it checks the key and the path to the LUN, as
+// the keeper's probe does. That registers the key again after the loss of a session.
 func (a *attached) metadata() bool {
 	if a.shut || a.io.held || a.d.volumes[a.name] != a {
 		return !a.shut
@@ -691,10 +692,21 @@ func (a *attached) metadata() bool {
 		}
 		ctx, cancel := a.d.p.withTimeout(context.Background(), 5*time.Second)
 		defer cancel()
-		err := a.g.ReadAt(ctx, make([]byte, blockSize), metaOffset)
-		a.pathLost, _ = lostPath(err)
+		a.probe(ctx)
 	})
 	return true
+}
+
+// probe holds io, because the guard's own blocking is not simulated.
+func (a *attached) probe(ctx context.Context) {
+	a.io.Lock()
+	defer a.io.Unlock()
+	if a.shut {
+		return
+	}
+	err := a.g.Check(ctx)
+	a.pathLost, _ = lostPath(err)
+	a.noteFence(err)
 }
 
 // status returns the volume's state in the form that the database uses.
