@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -451,7 +452,7 @@ func LeasePeers(s *pb.State) []string {
 func fenceActions(s *pb.State, l Local) []Action {
 	var victims []uint64 // usually empty
 	for id, n := range s.Nodes {
-		if n.State != pb.NodeState_NODE_STATE_DOWN || n.Fence.Fencer != l.Node || n.Fence.DoneMs != 0 {
+		if n.State != pb.NodeState_NODE_STATE_DOWN || n.Fence.DoneMs != 0 {
 			continue
 		}
 		if epoch, off := l.SwitchedOff[id]; off && epoch == n.Fence.Epoch || DoesNotAnswer(n.Fence) {
@@ -465,7 +466,7 @@ func fenceActions(s *pb.State, l Local) []Action {
 		n := s.Nodes[id]
 		for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
 			v := s.Volumes[name]
-			if slices.Contains(n.Fence.Disks, v.Disk) && !CannotWriteTo(n.Fence, v.Disk) {
+			if slices.Contains(n.Fence.Disks, v.Disk) && !CannotWriteTo(n.Fence, v.Disk) && fencerOn(s, n.Fence, v) == l.Node {
 				out = append(out, FenceDisk{Volume: name, Disk: v.Disk, Node: id, Epoch: n.Fence.Epoch, VictimKey: Key(tag, id, n.Fence.Epoch)})
 			}
 		}
@@ -474,6 +475,15 @@ func fenceActions(s *pb.State, l Local) []Action {
 		out = append(out, leftKeys(s, l, s.Volumes[name])...)
 	}
 	return out
+}
+
+// fencerOn returns the node that removes a lost node's key from a volume's LUN. It is the fence's own node, unless
+// that node has no path to the LUN or its clusterd does not run, and another node can do it.
+func fencerOn(s *pb.State, f *pb.Fence, v *pb.Volume) uint64 {
+	if hasPath(v.Status[f.Fencer]) && !s.Nodes[f.Fencer].GetUnmonitored() {
+		return f.Fencer
+	}
+	return cmp.Or(remover(s, v), f.Fencer)
 }
 
 func volumeActions(s *pb.State, l Local, v *pb.Volume) []Action {

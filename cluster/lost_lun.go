@@ -126,9 +126,8 @@ func recordOpened(v *pb.Volume, n *pb.Node) {
 	}
 }
 
-// leftKeys returns the left keys that this node must remove, if it is the coordinator of the volume
-// or the first node that reaches the LUN. A node that is up removes its own key when it opens the
-// volume.
+// leftKeys returns the left keys that this node must remove, if it is the volume's remover. A node that is up
+// removes its own key when it opens the volume.
 func leftKeys(s *pb.State, l Local, v *pb.Volume) []Action {
 	if len(v.LeftKeys) == 0 || remover(s, v) != l.Node {
 		return nil
@@ -144,10 +143,12 @@ func leftKeys(s *pb.State, l Local, v *pb.Volume) []Action {
 	return nil
 }
 
+// remover returns the node that removes keys from a volume's LUN: its coordinator, or else the first node that reaches
+// the LUN. It returns 0 if no node can.
 func remover(s *pb.State, v *pb.Volume) uint64 {
 	can := func(id uint64) bool {
 		n, st := s.Nodes[id], v.Status[id]
-		return n.GetState() == pb.NodeState_NODE_STATE_UP && st.GetNodeEpoch() == n.Epoch && hasPath(st)
+		return n.GetState() == pb.NodeState_NODE_STATE_UP && !n.Unmonitored && st.GetNodeEpoch() == n.Epoch && hasPath(st)
 	}
 	if can(v.Coordinator) {
 		return v.Coordinator

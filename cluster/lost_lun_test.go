@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -77,6 +79,51 @@ func TestNodeIsFencedWhereALUNIsReached(t *testing.T) {
 	d.must(volumeSeen("Volume2", 2, 2, "direct"))
 	if leftKey(d.State().Volumes["Volume2"], 2) {
 		t.Fatal("the node has opened the LUN again, and its old key is still waited for")
+	}
+}
+
+// TestWhoFencesOnAVolume checks that exactly one node removes a lost node's key, and that it is one that can.
+func TestWhoFencesOnAVolume(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		states      map[uint64]string // of the nodes 1, 3 and 4; node 1 has the fence
+		coordinator uint64
+		unmonitored uint64
+		want        uint64
+	}{
+		{"all have a path", nil, 4, 0, 1},
+		{"the fencer has no path", map[uint64]string{1: PathLost}, 4, 0, 4},
+		{"the fencer is redirected", map[uint64]string{1: "redirected"}, 4, 0, 4},
+		{"the lost node was the coordinator", map[uint64]string{1: PathLost}, 2, 0, 3},
+		{"only one node has a path", map[uint64]string{1: PathLost, 3: "redirected"}, 2, 0, 4},
+		{"no node has a path", map[uint64]string{1: PathLost, 3: PathLost, 4: PathLost}, 2, 0, 1},
+		{"the fencer's clusterd does not run", nil, 4, 1, 4},
+		{"the coordinator's clusterd does not run", map[uint64]string{1: "redirected"}, 4, 4, 3},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			d := newDB(t)
+			d.State().Cluster.Format = OldestFormat // which admits a node that reports no version
+			for _, id := range []uint64{3, 4} {
+				d.must(&pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: fmt.Sprint("s", id)}}}})
+				d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: id}}})
+			}
+			d.State().Cluster.Format = Format
+			d.State().Volumes["Volume1"].Coordinator = c.coordinator
+			d.must(down(2, 1))
+			d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
+			up := []uint64{1, 3, 4}
+			for _, id := range up {
+				d.must(volumeSeen("Volume1", id, 1, cmp.Or(c.states[id], "direct")))
+				d.State().Nodes[id].Unmonitored = id == c.unmonitored
+			}
+			fencers := slices.DeleteFunc(up, func(id uint64) bool {
+				_, fences := find[FenceDisk](Act(d.State(), at(d, id)))
+				return !fences
+			})
+			if !slices.Equal(fencers, []uint64{c.want}) {
+				t.Errorf("nodes that remove the key = %v, want only %d", fencers, c.want)
+			}
+		})
 	}
 }
 

@@ -11288,7 +11288,7 @@ func (x *Proof) GetAtMs() int64 {
 type Fence struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`   // the node's epoch when it was declared dead
-	Fencer        uint64                 `protobuf:"varint,2,opt,name=fencer,proto3" json:"fencer,omitempty"` // the node that removes keys
+	Fencer        uint64                 `protobuf:"varint,2,opt,name=fencer,proto3" json:"fencer,omitempty"` // the node that removes keys, from the LUNs that it reaches
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	CodedReason   *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	SinceMs       int64                  `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`

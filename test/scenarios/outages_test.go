@@ -3,6 +3,7 @@ package scenarios
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,6 +32,11 @@ func storageScenarios() []scenario {
 			name: "san-path-of-coordinator", story: "one node coordinates the volume, the other hosts the witness and runs the VM; " +
 				"the coordinator's path to the SAN is cut", nodes: 2,
 			play: sanPathOfCoordinator,
+		},
+		{
+			name: "san-path-of-leader", story: "the leader's path to the SAN is cut, and then the VM's node loses power: " +
+				"the third node fences it, and the VM restarts", nodes: 3,
+			play: sanPathOfLeader,
 		},
 		{
 			name: "system-disk", story: "the system disk of the VM's node is full, and later read-only, while its daemons are restarted",
@@ -111,6 +117,28 @@ func sanPathOfCoordinator(s *stage.Stage) {
 		}
 		s.Heal(other, lab.Storage)
 	})
+}
+
+func sanPathOfLeader(s *stage.Stage) {
+	leader := leaderOf(s)
+	others := slices.DeleteFunc(slices.Clone(s.Lab.Nodes()), func(n string) bool { return n == leader })
+	victim, third := others[0], others[1]
+	for _, coordinator := range []string{third, victim} {
+		if now := leaderOf(s); now != leader {
+			s.Fatalf("the leader = %s, want it to stay %s", now, leader)
+		}
+		s.Home(victim)
+		makeCoordinator(s, coordinator)
+		s.Cut(leader, lab.Storage)
+		awaitAccess(s, leader, "redirected")
+		boots := len(s.Console().Boots)
+		s.Kill(victim)
+		s.Eventually("the VM restarted", func() error { return booted(s, boots) })
+		s.Counts()
+		s.Heal(leader, lab.Storage)
+		s.Start(victim)
+		s.Healthy()
+	}
 }
 
 func logDiskFull(s *stage.Stage) {

@@ -183,17 +183,22 @@ func slowOnBothPaths(s *stage.Stage) {
 	})
 }
 
+// awaitAccess waits until the volume has a state on a node.
+func awaitAccess(s *stage.Stage, node, state string) {
+	s.Eventually(node+" is "+state, func() error {
+		v := showVolume(s, s.Other(node))
+		for _, on := range v.On {
+			if on.Node == node && on.State == state {
+				return nil
+			}
+		}
+		return fmt.Errorf("%+v", v)
+	})
+}
+
 func allPathsLost(s *stage.Stage) {
 	is := func(state string) {
-		s.Eventually("s2 is "+state, func() error {
-			v := showVolume(s, "s1")
-			for _, on := range v.On {
-				if on.Node == "s2" && on.State == state {
-					return nil
-				}
-			}
-			return fmt.Errorf("%+v", v)
-		})
+		awaitAccess(s, "s2", state)
 		s.Counts()
 	}
 	checkVMUnaffected(s, "s2", func() {
