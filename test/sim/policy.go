@@ -51,9 +51,11 @@ func (c *policyCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command) 
 	if k := cmd.GetMigrationStart(); k != nil {
 		c.reaches(s, k.Group, k.To, 0)
 	}
-	if k := cmd.GetNodeReport(); len(k.GetFacts().GetUnreachedDisks()) == 0 {
-		delete(c.cutOff, k.GetNode())
-	} else if c.cutOff[k.Node] == 0 {
+	switch k := cmd.GetNodeReport(); {
+	case k.GetFacts() == nil: // the leader's report that a node is unmonitored says nothing about its paths
+	case len(k.Facts.UnreachedDisks) == 0:
+		delete(c.cutOff, k.Node)
+	case c.cutOff[k.Node] == 0:
 		c.cutOff[k.Node] = c.w.e.now
 	}
 	if cmd.GetGroupAssign() != nil || cmd.GetNodeUp() != nil {
