@@ -587,7 +587,7 @@ func groupActions(s *pb.State, l Local, g *pb.Group, moves *migrationPlanner) []
 		return moves.prepared(g)
 	}
 	if m.Ending {
-		return reportEnding(l, g)
+		return reportEnding(s, l, g)
 	}
 	if g.Owner != l.Node {
 		if here && g.Migration.GetTo() != l.Node {
@@ -647,9 +647,10 @@ func inRestartDelay(l Local, g *pb.Group) bool {
 	return left > 0 && left <= int64(g.Restarts)*restartDelay
 }
 
-// reportEnding reports that the group's process on this node was killed but has not exited.
-func reportEnding(l Local, g *pb.Group) []Action {
-	if g.Owner != l.Node {
+// reportEnding reports that the group's process on this node was killed but has not exited. A drained node has
+// such a process only if it was fenced, so the process cannot write. Its group stays off, and can start on another node.
+func reportEnding(s *pb.State, l Local, g *pb.Group) []Action {
+	if g.Owner != l.Node || drained(s.Nodes[l.Node]) {
 		return nil
 	}
 	state := pb.GroupState_GROUP_STATE_PAUSED

@@ -647,3 +647,21 @@ func TestRemovalThatWouldWaitForAResumeIsRefused(t *testing.T) {
 		t.Errorf("a node that has nothing to hand over: %v", err)
 	}
 }
+
+// TestKilledProcessOnADrainedNodeIsNotReported checks that a VM stays off if its node was fenced and drained, and
+// returns before the VM's killed process has exited.
+func TestKilledProcessOnADrainedNodeIsNotReported(t *testing.T) {
+	d := newDB(t)
+	d.must(desire("sql", pb.Desire_DESIRE_STOPPED))
+	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE))
+	s := d.State()
+	l := at(d, 2)
+	l.Machines["sql"] = LocalMachine{Ending: true}
+	if acts := groupActions(s, l, s.Groups["sql"], nil); len(acts) != 1 {
+		t.Fatalf("actions of a node that is not drained = %v, want a report", acts)
+	}
+	s.Nodes[2].Drain = &pb.Drain{DoneMs: 1}
+	if acts := groupActions(s, l, s.Groups["sql"], nil); len(acts) != 0 {
+		t.Errorf("actions of a drained node = %v, want none", acts)
+	}
+}
