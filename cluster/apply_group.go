@@ -358,6 +358,9 @@ func (d *Database) groupReport(c *pb.Command, k *pb.GroupReport) *pb.Result {
 	return &pb.Result{Number: g.Saved.Attempt}
 }
 
+// drainedReportFormat is the first database format that refuses the report of a process on a drained node.
+const drainedReportFormat = 17
+
 // refuseReport refuses a group status report that is invalid or stale.
 func (d *Database) refuseReport(g *pb.Group, k *pb.GroupReport) *pb.Result {
 	switch {
@@ -374,6 +377,9 @@ func (d *Database) refuseReport(g *pb.Group, k *pb.GroupReport) *pb.Result {
 	case hasProcess(k.Status.State) && g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE &&
 		g.Status.Ending != pb.Ending_ENDING_UNKNOWN && FormatOf(d.s) >= MachineFormat:
 		// This report predates the exit of the process. A new process first reports that it is starting.
+		return refuse(pb.Code_CODE_STALE, catalog.VMHasEnded.With(g.Name))
+	case hasProcess(k.Status.State) && g.Type != TypeCluster && drained(d.s.Nodes[g.Owner]) && FormatOf(d.s) >= drainedReportFormat:
+		// This report predates the fence that completed the drain.
 		return refuse(pb.Code_CODE_STALE, catalog.VMHasEnded.With(g.Name))
 	case k.Status.State == pb.GroupState_GROUP_STATE_STARTING && (g.Checkpoints.GetWork() != 0 || reverting(g)):
 		return refuseCheckpointsBusy(d.s, g)

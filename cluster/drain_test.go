@@ -665,3 +665,15 @@ func TestKilledProcessOnADrainedNodeIsNotReported(t *testing.T) {
 		t.Errorf("actions of a drained node = %v, want none", acts)
 	}
 }
+
+// TestLateReportOfADrainedNodeIsRefused checks a report that a node sent before it was fenced, and that is committed
+// after the fence has completed its drain.
+func TestLateReportOfADrainedNodeIsRefused(t *testing.T) {
+	d := newDB(t)
+	d.must(desire("sql", pb.Desire_DESIRE_STOPPED))
+	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE))
+	d.State().Nodes[2].Drain = &pb.Drain{DoneMs: 1}
+	d.refused(status(2, 1, pb.GroupState_GROUP_STATE_STOPPING), "has ended")
+	d.State().Cluster.Format = drainedReportFormat - 1 // where replicas of an earlier version accept it
+	d.must(status(2, 1, pb.GroupState_GROUP_STATE_STOPPING))
+}
