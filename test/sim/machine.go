@@ -38,7 +38,7 @@ func (c *machineCheck) elsewhere(m *machine) *machine {
 
 // runs is called when a process starts or resumes.
 func (c *machineCheck) runs(m *machine) {
-	if d := m.n.noded; d != nil && !d.p.awake() {
+	if d := m.n.noded; d != nil && !d.p.awake() || d == nil && !m.isRole() { // see executes
 		if !slices.Contains(c.waking, m) {
 			c.waking = append(c.waking, m)
 		}

@@ -86,7 +86,9 @@ func (d *noded) enterEpoch() {
 	}
 }
 
+// killMachines ends all VMs and services. The groups' disks end with them, as in the keeper.
 func (d *noded) killMachines() {
+	clear(d.n.ownMounts)
 	for _, m := range d.n.machines {
 		m.end()
 	}

@@ -44,6 +44,9 @@ func (c *policyCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command) 
 		c.w.done.Policies++
 		c.now[incarnation] = policiesOf(s)
 	}
+	if g := s.Groups[cmd.GetGroupPolicySet().GetName()]; g != nil {
+		c.expire(inGroup{incarnation, g.Name}, s, cmd.AtMs)
+	}
 	if k := cmd.GetGroupAssign(); k != nil {
 		c.assigned(incarnation, s, cmd.AtMs, k)
 		c.reaches(s, k.Name, k.To, 5*time.Second) // a report that arrives while the leader decides is too late
@@ -102,16 +105,17 @@ func (c *policyCheck) assigned(incarnation uint64, s *pb.State, atMs int64, k *p
 	}
 	c.w.done.Failovers++
 	times, period, limited := cluster.FailoverLimit(s, g)
+	c.expire(key, s, atMs)
 	c.moved[key] = append(c.moved[key], atMs)
-	within := 0
-	for _, ms := range c.moved[key] {
-		if ms > atMs-period.Milliseconds() {
-			within++
-		}
-	}
-	if limited && within > times {
+	if within := len(c.moved[key]); limited && within > times {
 		c.w.fail("policy", "%s has failed over %d times, but the limit is %d times in %v: %v", k.Name, within, times, period, g)
 	}
+}
+
+// expire forgets the failovers that have left the group's period. A longer period that is set later does not bring them back.
+func (c *policyCheck) expire(key inGroup, s *pb.State, atMs int64) {
+	_, period, _ := cluster.FailoverLimit(s, s.Groups[key.group])
+	c.moved[key] = slices.DeleteFunc(c.moved[key], func(ms int64) bool { return ms <= atMs-period.Milliseconds() })
 }
 
 // recordDesires adds the desired-state changes that a node loss caused to the history.

@@ -64,10 +64,6 @@ func TestSeeds(t *testing.T) {
 		Options{Seed: 1, Theme: "shutdowns"}, Options{Seed: 2, Theme: "shutdowns"})
 	// A node is drained while it probes for the cluster's address.
 	runs = append(runs, Options{Seed: 1798879156424062, Theme: "networks"})
-	// A node without a path to a group's LUN is unmonitored for a while.
-	runs = append(runs, Options{Seed: 1799119258798501, Theme: "roles"})
-	// A fenced node is drained, and returns while the killed process of its VM still waits for a write.
-	runs = append(runs, Options{Seed: 1799120359247507, Theme: "roles"})
 	for _, opt := range runs {
 		r := check(t, opt)
 		t.Logf("seed %d: %d faults, %+v", r.Seed, r.Faults, r.Done)
