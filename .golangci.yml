@@ -91,6 +91,9 @@ linters:
       - text: "ST1005:"
         source: '(errors\.New|fmt\.Errorf)\("[A-Z]\w+(:| and [A-Z]\w+ must be )'
         linters: [staticcheck]
+      # age deprecates X25519 keys, which are not post-quantum. Existing backup targets have such keys, and they must keep working.
+      - text: 'SA1019: filippo\.io/age\.(GenerateX25519Identity|ParseRecipients) '
+        linters: [staticcheck]
 formatters:
   enable:
     - gofumpt

@@ -27,7 +27,7 @@ WITH_QEMU := ./resources/vm/... ./internal/qmp ./internal/qemucaps ./internal/qg
 SIM_FRESH ?= 3
 SIM_FROM  ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null || date +%s)
 # The linter is pinned here and not by a tool line in go.mod, where its modules would choose versions for the product's own.
-LINT    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+LINT    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 # If CI is set, a test that is skipped for a missing program or privilege fails the run.
 RUNNER  := $(GO) run ./test/runner $(if $(CI),-strict) $(if $(SLOWEST),-slowest $(SLOWEST)) $(if $(EVENTS),-log $(EVENTS))
 TEST         := $(RUNNER) -- -count=1 -vet=off
@@ -41,8 +41,8 @@ RACE_FLAGS ?= -short
 # The packages that take longest under the race detector, mostly in other programs or in the kernel. CI has no time for them.
 SLOW_RACE := ./cluster/checkpoint/ ./cluster/console/ ./cluster/keeper/ ./cmd/% ./csv/mount/ ./disk/% ./migration/% ./protection/% ./resources/%
 
-# npm is installed from Debian only where there is none: it comes with Node.js, which many have from elsewhere.
-NPM     := $(shell command -v npm >/dev/null || echo npm)
+# The oldest supported release of Node.js, as in cluster/console/web/package.json. Debian's package is older, so it is not installed.
+NODE_MAJOR := 26
 
 .DEFAULT_GOAL := help
 
@@ -58,9 +58,15 @@ deps:
 lab-deps:
 	@.ci/packages --lab
 
+.PHONY: node-deps
+node-deps:
+	@found=$$(node --version 2>/dev/null); major=$${found%%.*}; [ "$${major#v}" -ge $(NODE_MAJOR) ] 2>/dev/null || \
+	  { echo "Node.js $(NODE_MAJOR) is missing (found: $${found:-none}). Install it from https://nodejs.org, and add it to PATH." >&2; exit 1; }
+	@command -v npm >/dev/null || { echo "npm is missing. It comes with Node.js $(NODE_MAJOR) from https://nodejs.org." >&2; exit 1; }
+
 .PHONY: test-deps
-test-deps:
-	@.ci/packages --tests $(NPM)
+test-deps: node-deps
+	@.ci/packages --tests
 	@cd cluster/console/web && npm ci --ignore-scripts --loglevel=error >/dev/null
 	@cluster/console/web/libraries --required
 
@@ -71,8 +77,8 @@ build: deps ## build the programs into bin/
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/...
 
 .PHONY: package
-package: deps ## build the .deb, the .rpm, and the archives with clusterctl for Windows and macOS, in bin/
-	@.ci/packages $(NPM) zip
+package: node-deps deps ## build the .deb, the .rpm, and the archives with clusterctl for Windows and macOS, in bin/
+	@.ci/packages zip
 	@cluster/console/web/libraries --required
 	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/build '$(VERSION)' '$(abspath $(BIN))'
 	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/clients '$(VERSION)' '$(abspath $(BIN))'
@@ -87,8 +93,7 @@ iso: iso-deps ## build the installer's ISO image and the update file, in bin/; K
 	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/iso/build '$(VERSION)' '$(abspath $(BIN))'
 
 .PHONY: install
-install: deps ## build and install what the packages contain, in DESTDIR and PREFIX=/usr/local; the settings go to /etc/quorate
-	@.ci/packages $(NPM)
+install: node-deps deps ## build and install what the packages contain, in DESTDIR and PREFIX=/usr/local; the settings go to /etc/quorate
 	@cluster/console/web/libraries --required
 	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/install '$(abspath $(BIN))' '$(DESTDIR)' '$(PREFIX)'
 

@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       # The lab needs namespaces, FUSE and loop devices. --init reaps the processes that tests kill.
       options: --privileged --init
     steps:
@@ -22,6 +22,6 @@ jobs:
           fetch-depth: 0 # the compatibility tests build the released commits
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run

@@ -5,6 +5,7 @@ import (
 
 	"quorate/cluster/client"
 	"quorate/internal/decimalflag"
+	"quorate/internal/plainhelp"
 )
 
 // Commands and flags are found without regard to case.
@@ -57,6 +58,7 @@ state, 5 no quorum, 6 validation found errors, 7 timeout.`,
 	explainArgErrors(cmd)
 	groupCommands(cmd)
 	addAliases(cmd)
+	plainhelp.Apply(cmd)
 	nameCommandsInHelp(cmd)
 	cmd.SetFlagErrorFunc(unknownFlag)
 	cmd.SetGlobalNormalizationFunc(flagName)

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quorate/internal/decimalflag"
+	"quorate/internal/plainhelp"
 	"quorate/test/lab"
 )
 
@@ -33,6 +34,7 @@ everything again.`,
 	root.AddCommand(a.up(), a.down(), a.status(), a.exec(), a.logs(), a.cut(), a.heal(), a.san(), a.daemon(), a.forwardConsole())
 	root.AddCommand(a.powerCommands()...)
 	decimalflag.Apply(root)
+	plainhelp.Apply(root)
 	return root
 }
 

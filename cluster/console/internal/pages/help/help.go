@@ -10,11 +10,11 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	"github.com/yuin/goldmark/parser"
-	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
 
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/ui"
@@ -68,39 +68,39 @@ func helpPage(a ui.Request) (err error) {
 	return err
 }
 
-// render converts Markdown to HTML. goldmark leaves out raw HTML and dangerous links, unless it is told otherwise (its README, "Security").
+// render converts Markdown to HTML. goldmark leaves out raw HTML and dangerous links, unless it is told otherwise (html.WithUnsafe).
 func render(source []byte) (template.HTML, error) {
 	// The console's security policy forbids the style attributes with which a table would be aligned.
-	tables := extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignNone))
-	markdown := goldmark.New(goldmark.WithExtensions(tables), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
-	document := markdown.Parser().Parse(text.NewReader(source))
-	redirectLinks(document)
+	tables := extension.NewTableHTMLRenderer(extension.WithTableCellAlignMethod(extension.TableCellAlignNone))
+	document := parser.New(parser.WithExtensions(extension.NewTableParser()), parser.WithAutoHeadingID()).Parse(source)
+	redirectLinks(document, source)
 	var out strings.Builder
-	err := markdown.Renderer().Render(&out, source, document)
+	err := html.New(html.WithExtensions(tables)).Render(&out, source, document)
 	// A table that is wider than a phone scrolls, and a keyboard must be able to do that.
-	html := strings.NewReplacer("<table>", `<div class="table" tabindex="0"><table>`, "</table>", "</table></div>").Replace(out.String())
-	return template.HTML(html), err //nolint:gosec // see above
+	body := strings.NewReplacer("<table>", `<div class="table" tabindex="0"><table>`, "</table>", "</table></div>").Replace(out.String())
+	return template.HTML(body), err //nolint:gosec // see above
 }
 
 // redirectLinks makes the links between pages lead to the console. A link to another file of the repository becomes its text.
-func redirectLinks(parent ast.Node) {
+func redirectLinks(parent ast.Node, source []byte) {
 	for node := parent.FirstChild(); node != nil; {
 		next := node.NextSibling()
-		redirectLinks(node)
+		redirectLinks(node, source)
 		if node.Kind() == ast.KindImage { // the pictures show the console, which the reader has open
-			parent.RemoveChild(parent, node)
+			parent.RemoveChild(node)
 		}
 		if link, is := node.(*ast.Link); is {
-			file, _, _ := strings.Cut(string(link.Destination), "#")
+			destination := link.Destination.Value(source)
+			file, _, _ := strings.Cut(destination, "#")
 			switch name, isPage := strings.CutSuffix(file, ".md"); {
 			case file == "" || strings.Contains(file, "://"):
 			case isPage && !strings.Contains(name, "/"):
-				link.Destination = slices.Concat([]byte("/help?page="+name), link.Destination[len(file):])
+				link.Destination = text.NewSingleLineValue("/help?page="+name+destination[len(file):], text.IdentityDecoder)
 			default:
 				for link.HasChildren() {
-					parent.InsertBefore(parent, link, link.FirstChild())
+					parent.InsertBefore(link, link.FirstChild())
 				}
-				parent.RemoveChild(parent, link)
+				parent.RemoveChild(link)
 			}
 		}
 		node = next
