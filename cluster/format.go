@@ -25,7 +25,10 @@ import (
 // cluster.proto; then run the tests with -update. The first such change after a release raises
 // Format. A changed rule of Apply must likewise depend on FormatOf: two versions that apply a
 // command differently would have different databases.
-const Format = 17
+const Format = 18
+
+// OutageFormat is the format from which all nodes hold their VMs without a lease, and know leases from the storage.
+const OutageFormat = 18
 
 // LargeVolumeFormat is the format from which all nodes read version 2 of the volume format, which volumes of
 // more than 16 TiB and files of more than 8 TiB need.
