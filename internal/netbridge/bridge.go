@@ -164,6 +164,9 @@ type Info struct {
 	VLANFiltering bool
 	// GuestVLANs are the VLANs of the running VMs on the bridge, except its default VLAN.
 	GuestVLANs []uint32
+	// Uplinks are the sorted names of the ports that lead to other servers. Veths are omitted: they come and go with containers.
+	Uplinks []string
+	Carrier Carrier
 }
 
 // List returns the bridges of this node, sorted by name.
@@ -175,7 +178,10 @@ func List() ([]Info, error) {
 	var out []Info
 	for _, l := range h.links {
 		if l.Type() == "bridge" {
-			out = append(out, Info{Name: l.Attrs().Name, Up: isUp(l), VLANFiltering: filtersVLANs(l), GuestVLANs: h.guestVLANs(l)})
+			out = append(out, Info{
+				Name: l.Attrs().Name, Up: isUp(l), VLANFiltering: filtersVLANs(l), GuestVLANs: h.guestVLANs(l),
+				Uplinks: h.uplinkNames(l), Carrier: h.carrierOf(l),
+			})
 		}
 	}
 	slices.SortFunc(out, func(a, b Info) int { return strings.Compare(a.Name, b.Name) })
