@@ -196,6 +196,7 @@ func nodeDrained(n *pb.Node) *pb.Command {
 // marked to return there; if the new node is failing back, the group is marked as returned. The cluster
 // address never fails back.
 func (d *Database) recordMove(name string, from, to uint64) {
+	delete(d.s.Nodes[from].GetUplinkSetbacks(), name)
 	if n := d.s.Nodes[from]; from != to && draining(n) && name != ClusterGroup && !slices.Contains(n.Drain.Away, name) {
 		n.Drain.Away = append(n.Drain.Away, name)
 		delete(n.Drain.Setbacks, name)
@@ -227,6 +228,9 @@ func (d *Database) recordSetback(g *pb.Group, to uint64, why message.Text) {
 	}
 	if n := d.s.Nodes[g.Owner]; draining(n) && !drained(n) {
 		n.Drain.Setbacks = note(n.Drain.Setbacks)
+	}
+	if n := d.s.Nodes[g.Owner]; g.Migration.GetLostNetwork() != "" && len(cutOffBridges(n)) > 0 {
+		n.UplinkSetbacks = note(n.UplinkSetbacks)
 	}
 	if r := d.s.Nodes[to].GetReturning(); r != nil && slices.Contains(r.Groups, g.Name) {
 		r.Setbacks = note(r.Setbacks)

@@ -36,7 +36,7 @@ func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Resul
 	if res := d.refuseDraining(k.To); res != nil {
 		return res
 	}
-	if res := d.refuseQuarantined(k.To, g.Owner); res != nil && !k.Drain && k.Follow == "" {
+	if res := d.refuseQuarantined(k.To, g.Owner); res != nil && !k.Drain && k.Follow == "" && k.LostNetwork == "" {
 		return res
 	}
 	if volume := unmountedVolume(d.s, g, k.To); volume != "" {
@@ -51,17 +51,22 @@ func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Resul
 	if res := d.refuseFollowers(g, k.To); res != nil {
 		return res
 	}
+	if res := d.refuseForUplinks(g, k); res != nil {
+		return res
+	}
 	if res := d.refuseBalance(c, g, k); res != nil {
 		return res
 	}
 	d.s.NextMigration++
 	g.Migration = &pb.Migration{
 		Id: d.s.NextMigration, From: g.Owner, To: k.To, Epoch: g.Epoch, StartedMs: c.AtMs,
-		Options: k.Options, Priority: k.Priority, Drain: k.Drain, Failback: k.Failback,
+		Options: k.Options, Priority: k.Priority, Drain: k.Drain, Failback: k.Failback, LostNetwork: k.LostNetwork,
 	}
 	why := k.CodedBalance.Text(k.Balance)
 	if k.Follow != "" {
 		why = catalog.RuleKeepsTogether.With(k.Follow)
+	} else if k.LostNetwork != "" {
+		why = catalog.OwnerLostNetwork.With(d.nodeName(g.Owner), k.LostNetwork)
 	}
 	d.event(c, g.Name, catalog.MigrationStarted.With(g.Name, d.nodeName(g.Owner), d.nodeName(k.To), withReason(why)))
 	d.recordRuleNode(g, k.To)

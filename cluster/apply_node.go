@@ -338,7 +338,7 @@ func (d *Database) nodeReport(c *pb.Command, k *pb.NodeReport) *pb.Result {
 		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	}
 	if k.Facts != nil {
-		n.Facts = k.Facts
+		d.replaceFacts(c, n, k.Facts)
 	}
 	if len(k.Addresses) > 0 {
 		n.Addresses = k.Addresses

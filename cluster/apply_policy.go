@@ -168,7 +168,8 @@ func (d *Database) forgetOldFailovers(c *pb.Command, g *pb.Group) {
 
 // clearAway cancels a pending failback if an administrator moved the group or it has returned.
 func (d *Database) clearAway(g *pb.Group, m *pb.Migration) {
-	if g.Away == g.Owner || !m.GetDrain() && !m.GetFailback() || m.GetFailback() && len(failbackTargets(g)) == 0 {
+	byAdministrator := !m.GetDrain() && !m.GetFailback() && m.GetLostNetwork() == ""
+	if g.Away == g.Owner || byAdministrator || m.GetFailback() && len(failbackTargets(g)) == 0 {
 		g.Away = 0
 	}
 }

@@ -88,6 +88,7 @@ type Controller struct {
 	follows  map[string]sentBack
 	roomNext time.Time // when the reserve is checked next
 	balances balanceMemory
+	uplinks  uplinkMemory
 	updating updateSeen
 	shutdown shutdownMemory
 	checks   map[uint64]seenChecks // by node
@@ -150,6 +151,7 @@ func (c *Controller) Step(in Input) Decisions {
 		d.Commands = append(d.Commands, c.drain(in)...)
 		d.Commands = append(d.Commands, c.failback(in)...)
 		d.Commands = append(d.Commands, c.balance(in)...)
+		d.Commands = append(d.Commands, c.leaveLostUplinks(in, d.Commands)...)
 		d.Commands = append(d.Commands, c.update(in)...)
 	}
 	d.Commands = append(d.Commands, c.checkReserve(in)...)

@@ -123,6 +123,10 @@ type planner struct {
 	s     *pb.State
 	nodes []resources.Candidate
 	with  placing
+	// checkUplinks replaces the default, by which a node that has lost a network of a VM is no target.
+	checkUplinks uplinkCheck
+	// mayStay means that a VM without a target keeps running, so the reason omits its owner.
+	mayStay bool
 }
 
 func newPlanner(s *pb.State, h *Holdings, wallMS int64) *planner {
@@ -220,11 +224,18 @@ func (p *planner) place(g *pb.Group, how string) (as string, to uint64, why mess
 		}
 	}
 	best := resources.Place(need, set)
-	if failed := p.s.Nodes[g.Owner].GetDrain().GetSetbacks()[g.Name]; failed != nil && best.Node == failed.To {
+	owner := p.s.Nodes[g.Owner]
+	if failed := cmp.Or(owner.GetDrain().GetSetbacks()[g.Name], owner.GetUplinkSetbacks()[g.Name]); failed != nil && best.Node == failed.To {
 		others := slices.DeleteFunc(set, func(c resources.Candidate) bool { return c.ID == failed.To })
 		if second := resources.Place(need, others); second.Node != 0 {
 			best = second
 		}
+	}
+	if best.Node == 0 && p.checkUplinks == nil && anyBridgeCutOff(p.s) {
+		return p.toleratingLostUplinks().place(g, how)
+	}
+	if best.Node == 0 && p.mayStay {
+		return LeaveNot, 0, message.Concat(catalog.NoOtherNode.With(), best.RejectionsWithout(owner.GetName()))
 	}
 	if best.Node == 0 {
 		return LeaveNot, 0, best.CodedExplain()
@@ -264,7 +275,7 @@ func (p *planner) unfit(g *pb.Group, node uint64, how string) message.Text {
 		}
 	}
 	if how != LeaveOff {
-		return CodedDevicesLacking(p.s, g, n)
+		return cmp.Or(CodedDevicesLacking(p.s, g, n), p.uplinksUnfit(g, n, how))
 	}
 	return message.Text{}
 }

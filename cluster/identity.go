@@ -126,6 +126,7 @@ func (d *Database) forgetName(name string) {
 		v.Held = without(v.Held)
 	}
 	for _, n := range d.s.Nodes {
+		delete(n.UplinkSetbacks, name)
 		if dr := n.Drain; dr != nil {
 			dr.Held, dr.Away = without(dr.Held), without(dr.Away)
 			delete(dr.Setbacks, name)
@@ -150,6 +151,10 @@ func (d *Database) renameInLists(old, name string) {
 		if back, is := n.GetDrain().GetSetbacks()[old]; is {
 			delete(n.Drain.Setbacks, old)
 			n.Drain.Setbacks[name] = back
+		}
+		if back, is := n.UplinkSetbacks[old]; is {
+			delete(n.UplinkSetbacks, old)
+			n.UplinkSetbacks[name] = back
 		}
 	}
 }

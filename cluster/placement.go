@@ -87,7 +87,7 @@ func endedWithOwner(s *pb.State, g *pb.Group) []*pb.Command {
 func (p placing) placed(g *pb.Group, need resources.Need, set []resources.Candidate) resources.Placement {
 	p.applyPolicy(g, set)
 	if needsDevices(g) {
-		if best := resources.Place(need, p.withDevices(g, set)); best.Node != 0 {
+		if best := p.placePreferringUplinks(g, need, p.withDevices(g, set)); best.Node != 0 {
 			return best
 		}
 	}
@@ -100,7 +100,7 @@ func (p placing) best(g *pb.Group, set []resources.Candidate) (i int, room bool)
 	p.applyPolicy(g, set)
 	need := needOf(g)
 	if needsDevices(g) {
-		if i, _ := resources.Best(need, p.withDevices(g, set)); i >= 0 {
+		if i := p.bestPreferringUplinks(g, need, p.withDevices(g, set)); i >= 0 {
 			return i, false
 		}
 	}

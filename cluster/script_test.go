@@ -124,7 +124,7 @@ func (p *play) line(line string) {
 		p.set, p.event = true, p.State().NextEvent
 	}
 	p.says("> %s", line)
-	if p.happens(word) || p.prints(word) {
+	if p.happens(word) || p.prints(word) || p.networkLine(word) {
 		return
 	}
 	if res := p.do(p.command(word)); res.Code != pb.Code_CODE_OK {
@@ -724,7 +724,9 @@ func (p *play) work() {
 		for name, at := range p.running {
 			if at == id {
 				g := p.guests[name]
-				l.Machines[name] = LocalMachine{Running: true, Hung: g != nil && g.Unseen, Guest: g, Ending: p.dying[name]}
+				l.Machines[name] = LocalMachine{
+					Running: true, Hung: g != nil && g.Unseen, Guest: g, Ending: p.dying[name], Networks: p.State().Groups[name].GetCards().GetNetworks(),
+				}
 			}
 		}
 		l.ShutDown = map[string]bool{}

@@ -25,6 +25,8 @@ type StartWish struct {
 	Size *pb.MachineSize
 	// Unfit has the reasons against nodes that the database does not know.
 	Unfit map[uint64]string
+	// isLastResort means that the group cannot start on any node but Node now.
+	isLastResort bool
 }
 
 // StartPlan is the node on which a group starts, and the way there.
@@ -75,7 +77,7 @@ func PlanStart(s *pb.State, name string, wish StartWish, now time.Time) (StartPl
 	}
 	refused, err := firstRefusal(s, plan.Commands, now)
 	if err != nil && refused == 0 && wish.Node == 0 { // the group cannot leave its owner now, for example during a storage move
-		if here, unfit := PlaceStart(s, sized, StartWish{Node: g.Owner}, now); unfit == nil {
+		if here, unfit := PlaceStart(s, sized, StartWish{Node: g.Owner, isLastResort: true}, now); unfit == nil {
 			here.Commands = startCommands(s, g, here, wish.Size)
 			return here, nil
 		}
@@ -129,7 +131,7 @@ func PlaceStart(s *pb.State, g *pb.Group, wish StartWish, now time.Time) (StartP
 		return StartPlan{Node: node, Overcommit: overcommitText.String(), CodedOvercommit: overcommitText}
 	}
 	if wish.Node != 0 {
-		if why := startUnfit(s, g, wish.Node, wish); !why.IsZero() {
+		if why := cmp.Or(startUnfit(s, g, wish.Node, wish), p.avoidableUplinkFault(g, wish)); !why.IsZero() {
 			return StartPlan{}, errCannotStartOn(s, g, wish.Node, why)
 		}
 		return on(wish.Node), nil
@@ -137,7 +139,7 @@ func PlaceStart(s *pb.State, g *pb.Group, wish StartWish, now time.Time) (StartP
 	// The leader moves a group whose owner cannot run it for a reason other than its size.
 	stay := on(g.Owner)
 	ownerIsLargeEnough := tooSmall(s.Nodes[g.Owner], g.MemoryMib).IsZero()
-	if !wish.Best && ownerIsLargeEnough && stay.Overcommit == "" {
+	if !wish.Best && ownerIsLargeEnough && stay.Overcommit == "" && p.avoidableUplinkFault(g, StartWish{Node: g.Owner}).IsZero() {
 		return stay, nil
 	}
 	best := p.with.placed(g, need, slices.Clone(p.nodes))

@@ -51,7 +51,7 @@ func (p placing) stranded(groups []*pb.Group, nodes []resources.Candidate) (out 
 			p.excludeWithoutDevices(g, set)
 		}
 		need := needNow(g)
-		if i, _ := resources.Best(need, set); i >= 0 {
+		if i := p.bestPreferringUplinks(g, need, set); i >= 0 {
 			p.now[g.Name] = nodes[i].ID
 			nodes[i].Take(need)
 			continue

@@ -148,7 +148,8 @@ func (p placing) cannotFollow(g *pb.Group, node uint64) message.Text {
 	if !runsIdle(p.s, g) {
 		return message.Text{}
 	}
-	return cmp.Or(message.Plain(cannotRun(g, p.s.Nodes[node], FormatOf(p.s))), CodedDevicesLacking(p.s, g, p.s.Nodes[node]))
+	n := p.s.Nodes[node]
+	return cmp.Or(message.Plain(cannotRun(g, n, FormatOf(p.s))), CodedDevicesLacking(p.s, g, n), UplinkLostByMove(p.s, g, n))
 }
 
 // addFollowers reserves capacity on a node for the groups that would follow a group there.
@@ -223,7 +224,7 @@ func (c *Controller) followRules(in Input) []*pb.Command {
 				continue
 			}
 			if p == nil {
-				p = newPlanner(in.State, in.Holdings, in.WallMS)
+				p = newPlanner(in.State, in.Holdings, in.WallMS).toleratingLostUplinks()
 			}
 			if p.with.waitsForMove(g, seat) != "" || !p.tryReserve(g, seat) {
 				continue

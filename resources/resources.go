@@ -279,7 +279,12 @@ func (p Placement) CodedChosen(former string) message.Text {
 	case catalog.Though.Is(why) && catalog.Contains(why, catalog.NoOtherNode):
 		text = catalog.Though.With(catalog.OnlyNode.With(p.Name), catalog.TextOf(m.Value("last")))
 	}
-	return message.Concat(text, rejections(slices.DeleteFunc(slices.Clone(p.Rejected), func(r Rejection) bool { return r.Node == former })))
+	return message.Concat(text, p.RejectionsWithout(former))
+}
+
+// RejectionsWithout lists why each node but the named one was not chosen, as clauses that follow a sentence.
+func (p Placement) RejectionsWithout(node string) message.Text {
+	return rejections(slices.DeleteFunc(slices.Clone(p.Rejected), func(r Rejection) bool { return r.Node == node }))
 }
 
 // Explain describes the placement in one line. It lists only some rejected nodes, because the text is stored

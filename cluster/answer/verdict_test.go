@@ -54,6 +54,28 @@ func runningVM(name string) *pb.Group {
 	}
 }
 
+func uplinked(state pb.UplinkState) *pb.Bridges {
+	return &pb.Bridges{Bridges: []*pb.Bridge{{Name: "br9", Up: true, Uplinks: []string{"eth1"}, UplinkState: state}}}
+}
+
+func TestLostUplinksDoNotClaimThatVMsCannotStart(t *testing.T) {
+	s := wellCluster()
+	for _, n := range s.Nodes {
+		n.Facts.Bridges = uplinked(pb.UplinkState_UPLINK_STATE_NO_CARRIER)
+	}
+	if status := judged(s, verdictNow); status.Verdict != healthy {
+		t.Errorf("a dead bridge that no VM network uses gives the problems %v, want none", status.Problems)
+	}
+	s.Groups["web"].Cards = &pb.Cards{Networks: []string{"br9"}}
+	var codes []string
+	for _, p := range judged(s, verdictNow).Problems {
+		codes = append(codes, p.CodedText.GetCode())
+	}
+	if want := []string{"vm-cut-off", "node-lost-uplink", "node-lost-uplink"}; !slices.Equal(codes, want) {
+		t.Errorf("problems when all nodes have lost the network = %v, want %v", codes, want)
+	}
+}
+
 func judged(s *pb.State, now time.Time) *apipb.StatusResponse {
 	status := &apipb.StatusResponse{Quorum: &apipb.QuorumInfo{State: "ok"}}
 	AddObjects(status, s, nil, now)
@@ -130,6 +152,14 @@ func TestEachFaultBreaksItsPromise(t *testing.T) {
 		{"storage", broken, "s2 reports: no LUN", func(o objects) { o.s.Volumes["V"].Status[2] = &pb.VolumeStatus{Reason: "no LUN"} }},
 		{"networks", broken, "br9", func(o objects) {
 			o.s.VirtualNetworks = map[string]*pb.VirtualNetwork{"lan": {Name: "lan", Bridge: "br9"}}
+		}},
+		{"networks", broken, "s2 has lost the uplink of a VM network: the bridge br9 of s2, for the network lan", func(o objects) {
+			o.s.VirtualNetworks = map[string]*pb.VirtualNetwork{"lan": {Name: "lan", Bridge: "br9"}}
+			o.s1.Facts.Bridges, o.s2.Facts.Bridges = uplinked(pb.UplinkState_UPLINK_STATE_UP), uplinked(pb.UplinkState_UPLINK_STATE_REMOVED)
+		}},
+		{"networks", broken, "web cannot reach a network", func(o objects) {
+			o.web.Cards = &pb.Cards{Networks: []string{"br9"}}
+			o.s1.Facts.Bridges, o.s2.Facts.Bridges = uplinked(pb.UplinkState_UPLINK_STATE_NO_CARRIER), uplinked(pb.UplinkState_UPLINK_STATE_UP)
 		}},
 		{"backups", unconfirmed, "first backup of web", func(o objects) { o.web.Backups = nil }},
 		{"backups", broken, "s2 reports: stale handle", func(o objects) { o.found.Targets[0].Fault = "stale handle" }},

@@ -1,6 +1,7 @@
 package answer
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -30,6 +31,7 @@ func VirtualNetworkInfo(s *pb.State, v *pb.VirtualNetwork) *apipb.VirtualNetwork
 		lacks := catalog.BridgesUnreported.With()
 		if have != nil {
 			_, lacks = cluster.CodedNetworkAt(s, n, have, v.Name)
+			lacks = cmp.Or(lacks, cluster.UplinkFault(s, n, v.Name))
 		}
 		at.Lacks, at.CodedLacks = messagepb.Split(lacks)
 		out.Nodes = append(out.Nodes, at)

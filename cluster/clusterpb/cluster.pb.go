@@ -766,6 +766,62 @@ func (DrainForce) EnumDescriptor() ([]byte, []int) {
 	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{11}
 }
 
+// UplinkState says whether a bridge reaches other servers.
+type UplinkState int32
+
+const (
+	UplinkState_UPLINK_STATE_UNSPECIFIED UplinkState = 0 // the bridge is host-only, or the node's version does not report uplinks
+	UplinkState_UPLINK_STATE_UP          UplinkState = 1 // at least one uplink has a carrier
+	UplinkState_UPLINK_STATE_NO_CARRIER  UplinkState = 2 // each uplink is down or has no carrier
+	UplinkState_UPLINK_STATE_REMOVED     UplinkState = 3 // the last uplink has left the bridge
+	UplinkState_UPLINK_STATE_FLAPPING    UplinkState = 4 // the carrier was lost repeatedly, and has only just returned
+)
+
+// Enum value maps for UplinkState.
+var (
+	UplinkState_name = map[int32]string{
+		0: "UPLINK_STATE_UNSPECIFIED",
+		1: "UPLINK_STATE_UP",
+		2: "UPLINK_STATE_NO_CARRIER",
+		3: "UPLINK_STATE_REMOVED",
+		4: "UPLINK_STATE_FLAPPING",
+	}
+	UplinkState_value = map[string]int32{
+		"UPLINK_STATE_UNSPECIFIED": 0,
+		"UPLINK_STATE_UP":          1,
+		"UPLINK_STATE_NO_CARRIER":  2,
+		"UPLINK_STATE_REMOVED":     3,
+		"UPLINK_STATE_FLAPPING":    4,
+	}
+)
+
+func (x UplinkState) Enum() *UplinkState {
+	p := new(UplinkState)
+	*p = x
+	return p
+}
+
+func (x UplinkState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (UplinkState) Descriptor() protoreflect.EnumDescriptor {
+	return file_cluster_clusterpb_cluster_proto_enumTypes[12].Descriptor()
+}
+
+func (UplinkState) Type() protoreflect.EnumType {
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[12]
+}
+
+func (x UplinkState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use UplinkState.Descriptor instead.
+func (UplinkState) EnumDescriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{12}
+}
+
 type ProofKind int32
 
 const (
@@ -805,11 +861,11 @@ func (x ProofKind) String() string {
 }
 
 func (ProofKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[12].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[13].Descriptor()
 }
 
 func (ProofKind) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[12]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[13]
 }
 
 func (x ProofKind) Number() protoreflect.EnumNumber {
@@ -818,7 +874,7 @@ func (x ProofKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ProofKind.Descriptor instead.
 func (ProofKind) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{12}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 type QuorumMode int32
@@ -860,11 +916,11 @@ func (x QuorumMode) String() string {
 }
 
 func (QuorumMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[13].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[14].Descriptor()
 }
 
 func (QuorumMode) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[13]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[14]
 }
 
 func (x QuorumMode) Number() protoreflect.EnumNumber {
@@ -873,7 +929,7 @@ func (x QuorumMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use QuorumMode.Descriptor instead.
 func (QuorumMode) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{13}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 type DiskRole int32
@@ -915,11 +971,11 @@ func (x DiskRole) String() string {
 }
 
 func (DiskRole) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[14].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[15].Descriptor()
 }
 
 func (DiskRole) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[14]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[15]
 }
 
 func (x DiskRole) Number() protoreflect.EnumNumber {
@@ -928,7 +984,7 @@ func (x DiskRole) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DiskRole.Descriptor instead.
 func (DiskRole) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{14}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 type Desire int32
@@ -964,11 +1020,11 @@ func (x Desire) String() string {
 }
 
 func (Desire) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[15].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[16].Descriptor()
 }
 
 func (Desire) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[15]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[16]
 }
 
 func (x Desire) Number() protoreflect.EnumNumber {
@@ -977,7 +1033,7 @@ func (x Desire) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Desire.Descriptor instead.
 func (Desire) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{15}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 type GroupState int32
@@ -1025,11 +1081,11 @@ func (x GroupState) String() string {
 }
 
 func (GroupState) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[16].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[17].Descriptor()
 }
 
 func (GroupState) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[16]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[17]
 }
 
 func (x GroupState) Number() protoreflect.EnumNumber {
@@ -1038,7 +1094,7 @@ func (x GroupState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GroupState.Descriptor instead.
 func (GroupState) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{16}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 // WatchAct is the response to a failed health check of a VM.
@@ -1081,11 +1137,11 @@ func (x WatchAct) String() string {
 }
 
 func (WatchAct) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[17].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[18].Descriptor()
 }
 
 func (WatchAct) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[17]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[18]
 }
 
 func (x WatchAct) Number() protoreflect.EnumNumber {
@@ -1094,7 +1150,7 @@ func (x WatchAct) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WatchAct.Descriptor instead.
 func (WatchAct) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{17}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 type Health int32
@@ -1130,11 +1186,11 @@ func (x Health) String() string {
 }
 
 func (Health) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[18].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[19].Descriptor()
 }
 
 func (Health) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[18]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[19]
 }
 
 func (x Health) Number() protoreflect.EnumNumber {
@@ -1143,7 +1199,7 @@ func (x Health) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Health.Descriptor instead.
 func (Health) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{18}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 // Priority determines the order in which groups start.
@@ -1183,11 +1239,11 @@ func (x Priority) String() string {
 }
 
 func (Priority) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[19].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[20].Descriptor()
 }
 
 func (Priority) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[19]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[20]
 }
 
 func (x Priority) Number() protoreflect.EnumNumber {
@@ -1196,7 +1252,7 @@ func (x Priority) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Priority.Descriptor instead.
 func (Priority) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{19}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 // Failback says whether a group returns to its previous node after a failover.
@@ -1233,11 +1289,11 @@ func (x Failback) String() string {
 }
 
 func (Failback) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[20].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[21].Descriptor()
 }
 
 func (Failback) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[20]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[21]
 }
 
 func (x Failback) Number() protoreflect.EnumNumber {
@@ -1246,7 +1302,7 @@ func (x Failback) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Failback.Descriptor instead.
 func (Failback) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{20}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 type AffinityKind int32
@@ -1282,11 +1338,11 @@ func (x AffinityKind) String() string {
 }
 
 func (AffinityKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[21].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[22].Descriptor()
 }
 
 func (AffinityKind) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[21]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[22]
 }
 
 func (x AffinityKind) Number() protoreflect.EnumNumber {
@@ -1295,7 +1351,7 @@ func (x AffinityKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AffinityKind.Descriptor instead.
 func (AffinityKind) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{21}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 type ShutdownPhase int32
@@ -1337,11 +1393,11 @@ func (x ShutdownPhase) String() string {
 }
 
 func (ShutdownPhase) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[22].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[23].Descriptor()
 }
 
 func (ShutdownPhase) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[22]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[23]
 }
 
 func (x ShutdownPhase) Number() protoreflect.EnumNumber {
@@ -1350,7 +1406,7 @@ func (x ShutdownPhase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ShutdownPhase.Descriptor instead.
 func (ShutdownPhase) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{22}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 type StorageStep int32
@@ -1392,11 +1448,11 @@ func (x StorageStep) String() string {
 }
 
 func (StorageStep) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[23].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[24].Descriptor()
 }
 
 func (StorageStep) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[23]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[24]
 }
 
 func (x StorageStep) Number() protoreflect.EnumNumber {
@@ -1405,7 +1461,7 @@ func (x StorageStep) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StorageStep.Descriptor instead.
 func (StorageStep) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{23}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 // Ending is how a VM was stopped.
@@ -1445,11 +1501,11 @@ func (x Ending) String() string {
 }
 
 func (Ending) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[24].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[25].Descriptor()
 }
 
 func (Ending) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[24]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[25]
 }
 
 func (x Ending) Number() protoreflect.EnumNumber {
@@ -1458,7 +1514,7 @@ func (x Ending) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Ending.Descriptor instead.
 func (Ending) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{24}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 type Code int32
@@ -1500,11 +1556,11 @@ func (x Code) String() string {
 }
 
 func (Code) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[25].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[26].Descriptor()
 }
 
 func (Code) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[25]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[26]
 }
 
 func (x Code) Number() protoreflect.EnumNumber {
@@ -1513,7 +1569,7 @@ func (x Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Code.Descriptor instead.
 func (Code) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{25}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 // State is the whole database.
@@ -9752,34 +9808,35 @@ func (x *VirtualNetwork) GetTrunk() []uint32 {
 }
 
 type Node struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Addresses     []*NodeAddress         `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty"`
-	State         NodeState              `protobuf:"varint,4,opt,name=state,proto3,enum=quorate.cluster.v1.NodeState" json:"state,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"` // raised whenever the node comes back after it was down
-	Fence         *Fence                 `protobuf:"bytes,6,opt,name=fence,proto3" json:"fence,omitempty"`  // set while the node is down
-	Facts         *NodeFacts             `protobuf:"bytes,7,opt,name=facts,proto3" json:"facts,omitempty"`
-	Unmonitored   bool                   `protobuf:"varint,8,opt,name=unmonitored,proto3" json:"unmonitored,omitempty"` // noded renews the lease, but clusterd is silent
-	ApiPort       uint64                 `protobuf:"varint,9,opt,name=api_port,json=apiPort,proto3" json:"api_port,omitempty"`
-	KeeperPort    uint64                 `protobuf:"varint,10,opt,name=keeper_port,json=keeperPort,proto3" json:"keeper_port,omitempty"`
-	GossipPort    uint64                 `protobuf:"varint,11,opt,name=gossip_port,json=gossipPort,proto3" json:"gossip_port,omitempty"`
-	Site          string                 `protobuf:"bytes,30,opt,name=site,proto3" json:"site,omitempty"`                                          // its fault domain, or empty
-	Leaving       bool                   `protobuf:"varint,31,opt,name=leaving,proto3" json:"leaving,omitempty"`                                   // the node is being removed: it gets no groups, and does not come up again
-	Unreached     []*Unreached           `protobuf:"bytes,50,rep,name=unreached,proto3" json:"unreached,omitempty"`                                // the network paths that the node reported as lost
-	Profiles      []string               `protobuf:"bytes,51,rep,name=profiles,proto3" json:"profiles,omitempty"`                                  // the timing profiles that the node may still use; empty: the cluster's
-	Drain         *Drain                 `protobuf:"bytes,190,opt,name=drain,proto3" json:"drain,omitempty"`                                       // set while the node is drained or being drained
-	Returning     *Returning             `protobuf:"bytes,191,opt,name=returning,proto3" json:"returning,omitempty"`                               // set during the failback after a drain
-	Held          string                 `protobuf:"bytes,192,opt,name=held,proto3" json:"held,omitempty"`                                         // why the node would be declared dead if the cluster were not disarmed
-	LostMs        []int64                `protobuf:"varint,210,rep,packed,name=lost_ms,json=lostMs,proto3" json:"lost_ms,omitempty"`               // when the node was recently declared dead, by the leaders' clocks
-	QuarantinedMs int64                  `protobuf:"varint,211,opt,name=quarantined_ms,json=quarantinedMs,proto3" json:"quarantined_ms,omitempty"` // when the quarantined node was last declared dead; 0: not quarantined
-	Classes       []string               `protobuf:"bytes,240,rep,name=classes,proto3" json:"classes,omitempty"`                                   // the node's labels for load-balancing rules, sorted
-	Power         *PowerSwitch           `protobuf:"bytes,300,opt,name=power,proto3" json:"power,omitempty"`                                       // the node's fence agent; unset: none
-	DiskFault     string                 `protobuf:"bytes,1300,opt,name=disk_fault,json=diskFault,proto3" json:"disk_fault,omitempty"`             // why the node cannot write to its system disk, as its noded last reported
-	Checks        *NodeChecks            `protobuf:"bytes,2240,opt,name=checks,proto3" json:"checks,omitempty"`                                    // unset: the node has never reported any
-	ImageTrial    *ImageTrial            `protobuf:"bytes,2400,opt,name=image_trial,json=imageTrial,proto3" json:"image_trial,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Id             uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name           string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Addresses      []*NodeAddress         `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	State          NodeState              `protobuf:"varint,4,opt,name=state,proto3,enum=quorate.cluster.v1.NodeState" json:"state,omitempty"`
+	Epoch          uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"` // raised whenever the node comes back after it was down
+	Fence          *Fence                 `protobuf:"bytes,6,opt,name=fence,proto3" json:"fence,omitempty"`  // set while the node is down
+	Facts          *NodeFacts             `protobuf:"bytes,7,opt,name=facts,proto3" json:"facts,omitempty"`
+	Unmonitored    bool                   `protobuf:"varint,8,opt,name=unmonitored,proto3" json:"unmonitored,omitempty"` // noded renews the lease, but clusterd is silent
+	ApiPort        uint64                 `protobuf:"varint,9,opt,name=api_port,json=apiPort,proto3" json:"api_port,omitempty"`
+	KeeperPort     uint64                 `protobuf:"varint,10,opt,name=keeper_port,json=keeperPort,proto3" json:"keeper_port,omitempty"`
+	GossipPort     uint64                 `protobuf:"varint,11,opt,name=gossip_port,json=gossipPort,proto3" json:"gossip_port,omitempty"`
+	Site           string                 `protobuf:"bytes,30,opt,name=site,proto3" json:"site,omitempty"`                                          // its fault domain, or empty
+	Leaving        bool                   `protobuf:"varint,31,opt,name=leaving,proto3" json:"leaving,omitempty"`                                   // the node is being removed: it gets no groups, and does not come up again
+	Unreached      []*Unreached           `protobuf:"bytes,50,rep,name=unreached,proto3" json:"unreached,omitempty"`                                // the network paths that the node reported as lost
+	Profiles       []string               `protobuf:"bytes,51,rep,name=profiles,proto3" json:"profiles,omitempty"`                                  // the timing profiles that the node may still use; empty: the cluster's
+	Drain          *Drain                 `protobuf:"bytes,190,opt,name=drain,proto3" json:"drain,omitempty"`                                       // set while the node is drained or being drained
+	Returning      *Returning             `protobuf:"bytes,191,opt,name=returning,proto3" json:"returning,omitempty"`                               // set during the failback after a drain
+	Held           string                 `protobuf:"bytes,192,opt,name=held,proto3" json:"held,omitempty"`                                         // why the node would be declared dead if the cluster were not disarmed
+	LostMs         []int64                `protobuf:"varint,210,rep,packed,name=lost_ms,json=lostMs,proto3" json:"lost_ms,omitempty"`               // when the node was recently declared dead, by the leaders' clocks
+	QuarantinedMs  int64                  `protobuf:"varint,211,opt,name=quarantined_ms,json=quarantinedMs,proto3" json:"quarantined_ms,omitempty"` // when the quarantined node was last declared dead; 0: not quarantined
+	Classes        []string               `protobuf:"bytes,240,rep,name=classes,proto3" json:"classes,omitempty"`                                   // the node's labels for load-balancing rules, sorted
+	Power          *PowerSwitch           `protobuf:"bytes,300,opt,name=power,proto3" json:"power,omitempty"`                                       // the node's fence agent; unset: none
+	DiskFault      string                 `protobuf:"bytes,1300,opt,name=disk_fault,json=diskFault,proto3" json:"disk_fault,omitempty"`             // why the node cannot write to its system disk, as its noded last reported
+	Checks         *NodeChecks            `protobuf:"bytes,2240,opt,name=checks,proto3" json:"checks,omitempty"`                                    // unset: the node has never reported any
+	ImageTrial     *ImageTrial            `protobuf:"bytes,2400,opt,name=image_trial,json=imageTrial,proto3" json:"image_trial,omitempty"`
+	UplinkSetbacks map[string]*Setback    `protobuf:"bytes,7100,rep,name=uplink_setbacks,json=uplinkSetbacks,proto3" json:"uplink_setbacks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by VM: its failed migrations away from a lost uplink
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Node) Reset() {
@@ -9983,6 +10040,13 @@ func (x *Node) GetChecks() *NodeChecks {
 func (x *Node) GetImageTrial() *ImageTrial {
 	if x != nil {
 		return x.ImageTrial
+	}
+	return nil
+}
+
+func (x *Node) GetUplinkSetbacks() map[string]*Setback {
+	if x != nil {
+		return x.UplinkSetbacks
 	}
 	return nil
 }
@@ -11109,8 +11173,11 @@ type Bridge struct {
 	Name            string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Up              bool                   `protobuf:"varint,2,opt,name=up,proto3" json:"up,omitempty"`
 	NoVlanFiltering bool                   `protobuf:"varint,3,opt,name=no_vlan_filtering,json=noVlanFiltering,proto3" json:"no_vlan_filtering,omitempty"` // the bridge does not separate VLANs; false from a version that does not report it
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The ports that lead to other servers, sorted, without veths. With UPLINK_STATE_REMOVED, those that the bridge last had.
+	Uplinks       []string    `protobuf:"bytes,7100,rep,name=uplinks,proto3" json:"uplinks,omitempty"`
+	UplinkState   UplinkState `protobuf:"varint,7101,opt,name=uplink_state,json=uplinkState,proto3,enum=quorate.cluster.v1.UplinkState" json:"uplink_state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Bridge) Reset() {
@@ -11162,6 +11229,20 @@ func (x *Bridge) GetNoVlanFiltering() bool {
 		return x.NoVlanFiltering
 	}
 	return false
+}
+
+func (x *Bridge) GetUplinks() []string {
+	if x != nil {
+		return x.Uplinks
+	}
+	return nil
+}
+
+func (x *Bridge) GetUplinkState() UplinkState {
+	if x != nil {
+		return x.UplinkState
+	}
+	return UplinkState_UPLINK_STATE_UNSPECIFIED
 }
 
 // CpuModel describes a node's support for a CPU model.
@@ -15556,12 +15637,13 @@ type Migration struct {
 	Cancel        bool                   `protobuf:"varint,7,opt,name=cancel,proto3" json:"cancel,omitempty"`
 	StartedMs     int64                  `protobuf:"varint,8,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
 	Options       *MigrationOptions      `protobuf:"bytes,150,opt,name=options,proto3" json:"options,omitempty"`
-	Priority      uint32                 `protobuf:"varint,151,opt,name=priority,proto3" json:"priority,omitempty"`                     // higher priorities migrate first
-	Begun         bool                   `protobuf:"varint,152,opt,name=begun,proto3" json:"begun,omitempty"`                           // the migration has left the queue
-	Drain         bool                   `protobuf:"varint,190,opt,name=drain,proto3" json:"drain,omitempty"`                           // the migration drains its source, or fails back after a drain of its target
-	Failback      bool                   `protobuf:"varint,200,opt,name=failback,proto3" json:"failback,omitempty"`                     // the migration is a failback under the group's policy
-	BegunMs       int64                  `protobuf:"varint,1500,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`       // when the migration last left the queue
-	YieldedTo     uint64                 `protobuf:"varint,1501,opt,name=yielded_to,json=yieldedTo,proto3" json:"yielded_to,omitempty"` // the backup job for which the migration last returned to the queue
+	Priority      uint32                 `protobuf:"varint,151,opt,name=priority,proto3" json:"priority,omitempty"`                          // higher priorities migrate first
+	Begun         bool                   `protobuf:"varint,152,opt,name=begun,proto3" json:"begun,omitempty"`                                // the migration has left the queue
+	Drain         bool                   `protobuf:"varint,190,opt,name=drain,proto3" json:"drain,omitempty"`                                // the migration drains its source, or fails back after a drain of its target
+	Failback      bool                   `protobuf:"varint,200,opt,name=failback,proto3" json:"failback,omitempty"`                          // the migration is a failback under the group's policy
+	BegunMs       int64                  `protobuf:"varint,1500,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`            // when the migration last left the queue
+	YieldedTo     uint64                 `protobuf:"varint,1501,opt,name=yielded_to,json=yieldedTo,proto3" json:"yielded_to,omitempty"`      // the backup job for which the migration last returned to the queue
+	LostNetwork   string                 `protobuf:"bytes,7100,opt,name=lost_network,json=lostNetwork,proto3" json:"lost_network,omitempty"` // as in MigrationStart
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15685,6 +15767,13 @@ func (x *Migration) GetYieldedTo() uint64 {
 		return x.YieldedTo
 	}
 	return 0
+}
+
+func (x *Migration) GetLostNetwork() string {
+	if x != nil {
+		return x.LostNetwork
+	}
+	return ""
 }
 
 // RecordSettings are the settings of the record of changes. Its entries are not in the database.
@@ -28400,7 +28489,8 @@ type MigrationStart struct {
 	Failback      bool                   `protobuf:"varint,200,opt,name=failback,proto3" json:"failback,omitempty"` // the migration is a failback under the group's policy
 	Balance       string                 `protobuf:"bytes,240,opt,name=balance,proto3" json:"balance,omitempty"`    // the load-balancing reason; empty for other migrations
 	CodedBalance  *messagepb.Message     `protobuf:"bytes,3240,opt,name=coded_balance,json=codedBalance,proto3" json:"coded_balance,omitempty"`
-	Follow        string                 `protobuf:"bytes,350,opt,name=follow,proto3" json:"follow,omitempty"` // the affinity rule that causes the migration; empty: none
+	Follow        string                 `protobuf:"bytes,350,opt,name=follow,proto3" json:"follow,omitempty"`                               // the affinity rule that causes the migration; empty: none
+	LostNetwork   string                 `protobuf:"bytes,7100,opt,name=lost_network,json=lostNetwork,proto3" json:"lost_network,omitempty"` // the network whose lost uplink causes the migration; empty: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -28494,6 +28584,13 @@ func (x *MigrationStart) GetCodedBalance() *messagepb.Message {
 func (x *MigrationStart) GetFollow() string {
 	if x != nil {
 		return x.Follow
+	}
+	return ""
+}
+
+func (x *MigrationStart) GetLostNetwork() string {
+	if x != nil {
+		return x.LostNetwork
 	}
 	return ""
 }
@@ -32440,7 +32537,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xed\a\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xab\t\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12=\n" +
@@ -32472,7 +32569,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	" \x01(\tB\x04\x88\xb5\x18\x10R\tdiskFault\x12=\n" +
 	"\x06checks\x18\xc0\x11 \x01(\v2\x1e.quorate.cluster.v1.NodeChecksB\x04\x88\xb5\x18\x11R\x06checks\x12F\n" +
 	"\vimage_trial\x18\xe0\x12 \x01(\v2\x1e.quorate.cluster.v1.ImageTrialB\x04\x88\xb5\x18\x11R\n" +
-	"imageTrial:\x04\x88\xb5\x18\x01\"\x85\x02\n" +
+	"imageTrial\x12\\\n" +
+	"\x0fuplink_setbacks\x18\xbc7 \x03(\v2,.quorate.cluster.v1.Node.UplinkSetbacksEntryB\x04\x88\xb5\x18\x12R\x0euplinkSetbacks\x1a^\n" +
+	"\x13UplinkSetbacksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.quorate.cluster.v1.SetbackR\x05value:\x028\x01:\x04\x88\xb5\x18\x01\"\x85\x02\n" +
 	"\vPowerSwitch\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\tR\x05agent\x12L\n" +
 	"\aoptions\x18\x02 \x03(\v2,.quorate.cluster.v1.PowerSwitch.OptionsEntryB\x04\xa0\xb6\x18\x02R\aoptions\x12\x16\n" +
@@ -32591,11 +32692,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bnetworks\x18\x02 \x03(\v2).quorate.cluster.v1.Bridges.NetworksEntryR\bnetworks\x1a;\n" +
 	"\rNetworksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"^\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xca\x01\n" +
 	"\x06Bridge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02up\x18\x02 \x01(\bR\x02up\x120\n" +
-	"\x11no_vlan_filtering\x18\x03 \x01(\bB\x04\x90\xb5\x18\x01R\x0fnoVlanFiltering\"8\n" +
+	"\x11no_vlan_filtering\x18\x03 \x01(\bB\x04\x90\xb5\x18\x01R\x0fnoVlanFiltering\x12\x1f\n" +
+	"\auplinks\x18\xbc7 \x03(\tB\x04\x90\xb5\x18\x01R\auplinks\x12I\n" +
+	"\fuplink_state\x18\xbd7 \x01(\x0e2\x1f.quorate.cluster.v1.UplinkStateB\x04\x90\xb5\x18\x01R\vuplinkState\"8\n" +
 	"\bCpuModel\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\amissing\x18\x02 \x03(\tR\amissing\"\x83\x01\n" +
@@ -33031,7 +33134,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\fmachine_type\x18\xd4\f \x01(\tB\x04\x90\xb5\x18\x01R\vmachineType\x12.\n" +
 	"\x0fmissing_devices\x18\xd5\f \x03(\tB\x04\x90\xb5\x18\x01R\x0emissingDevices\x12-\n" +
 	"\x0fstop_timeout_ms\x18\xd0\x0f \x01(\x03B\x04\x90\xb5\x18\x01R\rstopTimeoutMs\x12\x1f\n" +
-	"\awindows\x18\xd1\x0f \x01(\bB\x04\x90\xb5\x18\x01R\awindows\"\x89\x03\n" +
+	"\awindows\x18\xd1\x0f \x01(\bB\x04\x90\xb5\x18\x01R\awindows\"\xb3\x03\n" +
 	"\tMigration\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x0e\n" +
@@ -33047,7 +33150,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bfailback\x18\xc8\x01 \x01(\bR\bfailback\x12 \n" +
 	"\bbegun_ms\x18\xdc\v \x01(\x03B\x04\x88\xb5\x18\x10R\abegunMs\x12$\n" +
 	"\n" +
-	"yielded_to\x18\xdd\v \x01(\x04B\x04\x88\xb5\x18\x10R\tyieldedToJ\x04\b\x05\x10\x06J\x04\b\x06\x10\a\"|\n" +
+	"yielded_to\x18\xdd\v \x01(\x04B\x04\x88\xb5\x18\x10R\tyieldedTo\x12(\n" +
+	"\flost_network\x18\xbc7 \x01(\tB\x04\x88\xb5\x18\x12R\vlostNetworkJ\x04\b\x05\x10\x06J\x04\b\x06\x10\a\"|\n" +
 	"\x0eRecordSettings\x12\x1b\n" +
 	"\tkeep_days\x18\x01 \x01(\rR\bkeepDays\x12\x19\n" +
 	"\bmax_size\x18\x02 \x01(\x03R\amaxSize\x122\n" +
@@ -34042,7 +34146,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1d\n" +
 	"\x06reason\x18\xd0\x0f \x01(\tB\x04\x88\xb5\x18\x11R\x06reason\x12:\n" +
-	"\fcoded_reason\x18\x88' \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\"\xc0\x02\n" +
+	"\fcoded_reason\x18\x88' \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedReason\"\xea\x02\n" +
 	"\x0eMigrationStart\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12?\n" +
@@ -34052,7 +34156,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bfailback\x18\xc8\x01 \x01(\bR\bfailback\x12\x19\n" +
 	"\abalance\x18\xf0\x01 \x01(\tR\abalance\x12<\n" +
 	"\rcoded_balance\x18\xa8\x19 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\fcodedBalance\x12\x17\n" +
-	"\x06follow\x18\xde\x02 \x01(\tR\x06followJ\x04\b\x03\x10\x04\"6\n" +
+	"\x06follow\x18\xde\x02 \x01(\tR\x06follow\x12(\n" +
+	"\flost_network\x18\xbc7 \x01(\tB\x04\x88\xb5\x18\x12R\vlostNetworkJ\x04\b\x03\x10\x04\"6\n" +
 	"\x0eMigrationBegin\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\"Q\n" +
@@ -34385,7 +34490,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"DrainForce\x12\x1b\n" +
 	"\x17DRAIN_FORCE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10DRAIN_FORCE_STOP\x10\x01\x12\x14\n" +
-	"\x10DRAIN_FORCE_SAVE\x10\x02*\x96\x01\n" +
+	"\x10DRAIN_FORCE_SAVE\x10\x02*\xb0\x01\n" +
+	"\vUplinkState\x12\"\n" +
+	"\x18UPLINK_STATE_UNSPECIFIED\x10\x00\x1a\x04\x90\xb5\x18\x01\x12\x19\n" +
+	"\x0fUPLINK_STATE_UP\x10\x01\x1a\x04\x90\xb5\x18\x01\x12!\n" +
+	"\x17UPLINK_STATE_NO_CARRIER\x10\x02\x1a\x04\x90\xb5\x18\x01\x12\x1e\n" +
+	"\x14UPLINK_STATE_REMOVED\x10\x03\x1a\x04\x90\xb5\x18\x01\x12\x1f\n" +
+	"\x15UPLINK_STATE_FLAPPING\x10\x04\x1a\x04\x90\xb5\x18\x01*\x96\x01\n" +
 	"\tProofKind\x12\x1a\n" +
 	"\x16PROOF_KIND_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17PROOF_KIND_SAID_STOPPED\x10\x01\x12\x1b\n" +
@@ -34485,8 +34596,8 @@ func file_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 	return file_cluster_clusterpb_cluster_proto_rawDescData
 }
 
-var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 26)
-var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 398)
+var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 27)
+var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 399)
 var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(Operation)(0),                        // 0: quorate.cluster.v1.Operation
 	(TaskOutcome)(0),                      // 1: quorate.cluster.v1.TaskOutcome
@@ -34500,1053 +34611,1058 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(NetworkRole)(0),                      // 9: quorate.cluster.v1.NetworkRole
 	(NodeState)(0),                        // 10: quorate.cluster.v1.NodeState
 	(DrainForce)(0),                       // 11: quorate.cluster.v1.DrainForce
-	(ProofKind)(0),                        // 12: quorate.cluster.v1.ProofKind
-	(QuorumMode)(0),                       // 13: quorate.cluster.v1.QuorumMode
-	(DiskRole)(0),                         // 14: quorate.cluster.v1.DiskRole
-	(Desire)(0),                           // 15: quorate.cluster.v1.Desire
-	(GroupState)(0),                       // 16: quorate.cluster.v1.GroupState
-	(WatchAct)(0),                         // 17: quorate.cluster.v1.WatchAct
-	(Health)(0),                           // 18: quorate.cluster.v1.Health
-	(Priority)(0),                         // 19: quorate.cluster.v1.Priority
-	(Failback)(0),                         // 20: quorate.cluster.v1.Failback
-	(AffinityKind)(0),                     // 21: quorate.cluster.v1.AffinityKind
-	(ShutdownPhase)(0),                    // 22: quorate.cluster.v1.ShutdownPhase
-	(StorageStep)(0),                      // 23: quorate.cluster.v1.StorageStep
-	(Ending)(0),                           // 24: quorate.cluster.v1.Ending
-	(Code)(0),                             // 25: quorate.cluster.v1.Code
-	(*State)(nil),                         // 26: quorate.cluster.v1.State
-	(*Task)(nil),                          // 27: quorate.cluster.v1.Task
-	(*Tasks)(nil),                         // 28: quorate.cluster.v1.Tasks
-	(*Leftover)(nil),                      // 29: quorate.cluster.v1.Leftover
-	(*NotifyTarget)(nil),                  // 30: quorate.cluster.v1.NotifyTarget
-	(*NotifyOutcome)(nil),                 // 31: quorate.cluster.v1.NotifyOutcome
-	(*Mail)(nil),                          // 32: quorate.cluster.v1.Mail
-	(*NotifyProgress)(nil),                // 33: quorate.cluster.v1.NotifyProgress
-	(*Incident)(nil),                      // 34: quorate.cluster.v1.Incident
-	(*IncidentFault)(nil),                 // 35: quorate.cluster.v1.IncidentFault
-	(*IncidentMessage)(nil),               // 36: quorate.cluster.v1.IncidentMessage
-	(*NotifyRepeat)(nil),                  // 37: quorate.cluster.v1.NotifyRepeat
-	(*BackupTarget)(nil),                  // 38: quorate.cluster.v1.BackupTarget
-	(*BackupArchive)(nil),                 // 39: quorate.cluster.v1.BackupArchive
-	(*BackupSchedule)(nil),                // 40: quorate.cluster.v1.BackupSchedule
-	(*BackupVerification)(nil),            // 41: quorate.cluster.v1.BackupVerification
-	(*BackupCheck)(nil),                   // 42: quorate.cluster.v1.BackupCheck
-	(*BackupReporting)(nil),               // 43: quorate.cluster.v1.BackupReporting
-	(*BackupKeep)(nil),                    // 44: quorate.cluster.v1.BackupKeep
-	(*Backups)(nil),                       // 45: quorate.cluster.v1.Backups
-	(*BackupJob)(nil),                     // 46: quorate.cluster.v1.BackupJob
-	(*BackupAttempt)(nil),                 // 47: quorate.cluster.v1.BackupAttempt
-	(*BackupPoint)(nil),                   // 48: quorate.cluster.v1.BackupPoint
-	(*Peer)(nil),                          // 49: quorate.cluster.v1.Peer
-	(*Invitation)(nil),                    // 50: quorate.cluster.v1.Invitation
-	(*Alive)(nil),                         // 51: quorate.cluster.v1.Alive
-	(*Replica)(nil),                       // 52: quorate.cluster.v1.Replica
-	(*ReplicaStanding)(nil),               // 53: quorate.cluster.v1.ReplicaStanding
-	(*Stamp)(nil),                         // 54: quorate.cluster.v1.Stamp
-	(*FailoverRecord)(nil),                // 55: quorate.cluster.v1.FailoverRecord
-	(*ProofStamp)(nil),                    // 56: quorate.cluster.v1.ProofStamp
-	(*FailoverGroup)(nil),                 // 57: quorate.cluster.v1.FailoverGroup
-	(*Cluster)(nil),                       // 58: quorate.cluster.v1.Cluster
-	(*Trust)(nil),                         // 59: quorate.cluster.v1.Trust
-	(*Authority)(nil),                     // 60: quorate.cluster.v1.Authority
-	(*Grant)(nil),                         // 61: quorate.cluster.v1.Grant
-	(*Account)(nil),                       // 62: quorate.cluster.v1.Account
-	(*SecondFactor)(nil),                  // 63: quorate.cluster.v1.SecondFactor
-	(*UserDirectory)(nil),                 // 64: quorate.cluster.v1.UserDirectory
-	(*LdapSettings)(nil),                  // 65: quorate.cluster.v1.LdapSettings
-	(*OidcSettings)(nil),                  // 66: quorate.cluster.v1.OidcSettings
-	(*DirectoryGroup)(nil),                // 67: quorate.cluster.v1.DirectoryGroup
-	(*AccountAdd)(nil),                    // 68: quorate.cluster.v1.AccountAdd
-	(*AccountSet)(nil),                    // 69: quorate.cluster.v1.AccountSet
-	(*AccountRemove)(nil),                 // 70: quorate.cluster.v1.AccountRemove
-	(*AccountSignIn)(nil),                 // 71: quorate.cluster.v1.AccountSignIn
-	(*AccountWrongCodes)(nil),             // 72: quorate.cluster.v1.AccountWrongCodes
-	(*SignInPolicy)(nil),                  // 73: quorate.cluster.v1.SignInPolicy
-	(*SignInPolicySet)(nil),               // 74: quorate.cluster.v1.SignInPolicySet
-	(*Session)(nil),                       // 75: quorate.cluster.v1.Session
-	(*UserSessions)(nil),                  // 76: quorate.cluster.v1.UserSessions
-	(*SessionsSeen)(nil),                  // 77: quorate.cluster.v1.SessionsSeen
-	(*AccessEnd)(nil),                     // 78: quorate.cluster.v1.AccessEnd
-	(*Submission)(nil),                    // 79: quorate.cluster.v1.Submission
-	(*SubmissionResult)(nil),              // 80: quorate.cluster.v1.SubmissionResult
-	(*ConsoleKey)(nil),                    // 81: quorate.cluster.v1.ConsoleKey
-	(*AccountRecheck)(nil),                // 82: quorate.cluster.v1.AccountRecheck
-	(*UserDirectorySet)(nil),              // 83: quorate.cluster.v1.UserDirectorySet
-	(*UserDirectoryRemove)(nil),           // 84: quorate.cluster.v1.UserDirectoryRemove
-	(*UserDirectoryGrant)(nil),            // 85: quorate.cluster.v1.UserDirectoryGrant
-	(*Administrator)(nil),                 // 86: quorate.cluster.v1.Administrator
-	(*Update)(nil),                        // 87: quorate.cluster.v1.Update
-	(*NetworkChange)(nil),                 // 88: quorate.cluster.v1.NetworkChange
-	(*NodeImage)(nil),                     // 89: quorate.cluster.v1.NodeImage
-	(*ImageChange)(nil),                   // 90: quorate.cluster.v1.ImageChange
-	(*ImageTrial)(nil),                    // 91: quorate.cluster.v1.ImageTrial
-	(*Baseline)(nil),                      // 92: quorate.cluster.v1.Baseline
-	(*BridgeVlans)(nil),                   // 93: quorate.cluster.v1.BridgeVlans
-	(*UpdateNode)(nil),                    // 94: quorate.cluster.v1.UpdateNode
-	(*BalanceSettings)(nil),               // 95: quorate.cluster.v1.BalanceSettings
-	(*BalanceHours)(nil),                  // 96: quorate.cluster.v1.BalanceHours
-	(*BalanceRule)(nil),                   // 97: quorate.cluster.v1.BalanceRule
-	(*PlacementSettings)(nil),             // 98: quorate.cluster.v1.PlacementSettings
-	(*Shortage)(nil),                      // 99: quorate.cluster.v1.Shortage
-	(*NodeChecks)(nil),                    // 100: quorate.cluster.v1.NodeChecks
-	(*NodeFindings)(nil),                  // 101: quorate.cluster.v1.NodeFindings
-	(*HardwareFinding)(nil),               // 102: quorate.cluster.v1.HardwareFinding
-	(*TargetCheck)(nil),                   // 103: quorate.cluster.v1.TargetCheck
-	(*CertificateCheck)(nil),              // 104: quorate.cluster.v1.CertificateCheck
-	(*MachineCheck)(nil),                  // 105: quorate.cluster.v1.MachineCheck
-	(*ReplicaCheck)(nil),                  // 106: quorate.cluster.v1.ReplicaCheck
-	(*ChecksReport)(nil),                  // 107: quorate.cluster.v1.ChecksReport
-	(*ChecksAge)(nil),                     // 108: quorate.cluster.v1.ChecksAge
-	(*ReplicaChecks)(nil),                 // 109: quorate.cluster.v1.ReplicaChecks
-	(*Acknowledgement)(nil),               // 110: quorate.cluster.v1.Acknowledgement
-	(*AcknowledgementRemove)(nil),         // 111: quorate.cluster.v1.AcknowledgementRemove
-	(*ProblemsAnnounce)(nil),              // 112: quorate.cluster.v1.ProblemsAnnounce
-	(*LastingProblem)(nil),                // 113: quorate.cluster.v1.LastingProblem
-	(*Disarmed)(nil),                      // 114: quorate.cluster.v1.Disarmed
-	(*MigrationSettings)(nil),             // 115: quorate.cluster.v1.MigrationSettings
-	(*MigrationOptions)(nil),              // 116: quorate.cluster.v1.MigrationOptions
-	(*Network)(nil),                       // 117: quorate.cluster.v1.Network
-	(*VirtualNetwork)(nil),                // 118: quorate.cluster.v1.VirtualNetwork
-	(*Node)(nil),                          // 119: quorate.cluster.v1.Node
-	(*PowerSwitch)(nil),                   // 120: quorate.cluster.v1.PowerSwitch
-	(*Drain)(nil),                         // 121: quorate.cluster.v1.Drain
-	(*Setback)(nil),                       // 122: quorate.cluster.v1.Setback
-	(*Returning)(nil),                     // 123: quorate.cluster.v1.Returning
-	(*Unreached)(nil),                     // 124: quorate.cluster.v1.Unreached
-	(*NodeAddress)(nil),                   // 125: quorate.cluster.v1.NodeAddress
-	(*NodeFacts)(nil),                     // 126: quorate.cluster.v1.NodeFacts
-	(*MachineTypes)(nil),                  // 127: quorate.cluster.v1.MachineTypes
-	(*SanPath)(nil),                       // 128: quorate.cluster.v1.SanPath
-	(*Hardware)(nil),                      // 129: quorate.cluster.v1.Hardware
-	(*NodeTrust)(nil),                     // 130: quorate.cluster.v1.NodeTrust
-	(*Watchdog)(nil),                      // 131: quorate.cluster.v1.Watchdog
-	(*Bridges)(nil),                       // 132: quorate.cluster.v1.Bridges
-	(*Bridge)(nil),                        // 133: quorate.cluster.v1.Bridge
-	(*CpuModel)(nil),                      // 134: quorate.cluster.v1.CpuModel
-	(*Proof)(nil),                         // 135: quorate.cluster.v1.Proof
-	(*Fence)(nil),                         // 136: quorate.cluster.v1.Fence
-	(*Quorum)(nil),                        // 137: quorate.cluster.v1.Quorum
-	(*Disk)(nil),                          // 138: quorate.cluster.v1.Disk
-	(*Claim)(nil),                         // 139: quorate.cluster.v1.Claim
-	(*Volume)(nil),                        // 140: quorate.cluster.v1.Volume
-	(*UnmapStatus)(nil),                   // 141: quorate.cluster.v1.UnmapStatus
-	(*LeftKey)(nil),                       // 142: quorate.cluster.v1.LeftKey
-	(*VolumeStatus)(nil),                  // 143: quorate.cluster.v1.VolumeStatus
-	(*HeldUp)(nil),                        // 144: quorate.cluster.v1.HeldUp
-	(*Pauses)(nil),                        // 145: quorate.cluster.v1.Pauses
-	(*Group)(nil),                         // 146: quorate.cluster.v1.Group
-	(*Watch)(nil),                         // 147: quorate.cluster.v1.Watch
-	(*GuestHealth)(nil),                   // 148: quorate.cluster.v1.GuestHealth
-	(*WatchAnswer)(nil),                   // 149: quorate.cluster.v1.WatchAnswer
-	(*Resource)(nil),                      // 150: quorate.cluster.v1.Resource
-	(*AnyOf)(nil),                         // 151: quorate.cluster.v1.AnyOf
-	(*ResourcePolicy)(nil),                // 152: quorate.cluster.v1.ResourcePolicy
-	(*ResourceStatus)(nil),                // 153: quorate.cluster.v1.ResourceStatus
-	(*Failover)(nil),                      // 154: quorate.cluster.v1.Failover
-	(*GroupPolicy)(nil),                   // 155: quorate.cluster.v1.GroupPolicy
-	(*Affinity)(nil),                      // 156: quorate.cluster.v1.Affinity
-	(*Saving)(nil),                        // 157: quorate.cluster.v1.Saving
-	(*Control)(nil),                       // 158: quorate.cluster.v1.Control
-	(*GroupControl)(nil),                  // 159: quorate.cluster.v1.GroupControl
-	(*GroupControlEnd)(nil),               // 160: quorate.cluster.v1.GroupControlEnd
-	(*GroupTags)(nil),                     // 161: quorate.cluster.v1.GroupTags
-	(*GuestInfo)(nil),                     // 162: quorate.cluster.v1.GuestInfo
-	(*GroupGuest)(nil),                    // 163: quorate.cluster.v1.GroupGuest
-	(*Shutdown)(nil),                      // 164: quorate.cluster.v1.Shutdown
-	(*ShutdownBegin)(nil),                 // 165: quorate.cluster.v1.ShutdownBegin
-	(*ShutdownHold)(nil),                  // 166: quorate.cluster.v1.ShutdownHold
-	(*ShutdownAdvance)(nil),               // 167: quorate.cluster.v1.ShutdownAdvance
-	(*ShutdownNodeBack)(nil),              // 168: quorate.cluster.v1.ShutdownNodeBack
-	(*ShutdownCancel)(nil),                // 169: quorate.cluster.v1.ShutdownCancel
-	(*SavedState)(nil),                    // 170: quorate.cluster.v1.SavedState
-	(*Checkpoints)(nil),                   // 171: quorate.cluster.v1.Checkpoints
-	(*Checkpoint)(nil),                    // 172: quorate.cluster.v1.Checkpoint
-	(*CheckpointDisk)(nil),                // 173: quorate.cluster.v1.CheckpointDisk
-	(*CheckpointRequest)(nil),             // 174: quorate.cluster.v1.CheckpointRequest
-	(*SavedBy)(nil),                       // 175: quorate.cluster.v1.SavedBy
-	(*StorageMove)(nil),                   // 176: quorate.cluster.v1.StorageMove
-	(*Cards)(nil),                         // 177: quorate.cluster.v1.Cards
-	(*GroupStatus)(nil),                   // 178: quorate.cluster.v1.GroupStatus
-	(*MachineSize)(nil),                   // 179: quorate.cluster.v1.MachineSize
-	(*Migration)(nil),                     // 180: quorate.cluster.v1.Migration
-	(*RecordSettings)(nil),                // 181: quorate.cluster.v1.RecordSettings
-	(*Syslog)(nil),                        // 182: quorate.cluster.v1.Syslog
-	(*SyslogRemove)(nil),                  // 183: quorate.cluster.v1.SyslogRemove
-	(*Event)(nil),                         // 184: quorate.cluster.v1.Event
-	(*Applied)(nil),                       // 185: quorate.cluster.v1.Applied
-	(*Result)(nil),                        // 186: quorate.cluster.v1.Result
-	(*Command)(nil),                       // 187: quorate.cluster.v1.Command
-	(*TaskBegin)(nil),                     // 188: quorate.cluster.v1.TaskBegin
-	(*TaskCommit)(nil),                    // 189: quorate.cluster.v1.TaskCommit
-	(*TaskEnd)(nil),                       // 190: quorate.cluster.v1.TaskEnd
-	(*TaskCancel)(nil),                    // 191: quorate.cluster.v1.TaskCancel
-	(*TaskProgress)(nil),                  // 192: quorate.cluster.v1.TaskProgress
-	(*TaskBytes)(nil),                     // 193: quorate.cluster.v1.TaskBytes
-	(*ReplicaYield)(nil),                  // 194: quorate.cluster.v1.ReplicaYield
-	(*LeftoverRemoved)(nil),               // 195: quorate.cluster.v1.LeftoverRemoved
-	(*NotifyAdd)(nil),                     // 196: quorate.cluster.v1.NotifyAdd
-	(*NotifyRemove)(nil),                  // 197: quorate.cluster.v1.NotifyRemove
-	(*NotifyAdvance)(nil),                 // 198: quorate.cluster.v1.NotifyAdvance
-	(*NotifySet)(nil),                     // 199: quorate.cluster.v1.NotifySet
-	(*NotifyTried)(nil),                   // 200: quorate.cluster.v1.NotifyTried
-	(*BackupTargetSet)(nil),               // 201: quorate.cluster.v1.BackupTargetSet
-	(*BackupTargetRemove)(nil),            // 202: quorate.cluster.v1.BackupTargetRemove
-	(*BackupScheduleSet)(nil),             // 203: quorate.cluster.v1.BackupScheduleSet
-	(*BackupScheduleRemove)(nil),          // 204: quorate.cluster.v1.BackupScheduleRemove
-	(*BackupSlot)(nil),                    // 205: quorate.cluster.v1.BackupSlot
-	(*BackupRun)(nil),                     // 206: quorate.cluster.v1.BackupRun
-	(*BackupCancel)(nil),                  // 207: quorate.cluster.v1.BackupCancel
-	(*BackupBegin)(nil),                   // 208: quorate.cluster.v1.BackupBegin
-	(*BackupEnd)(nil),                     // 209: quorate.cluster.v1.BackupEnd
-	(*BackupRead)(nil),                    // 210: quorate.cluster.v1.BackupRead
-	(*BackupChecked)(nil),                 // 211: quorate.cluster.v1.BackupChecked
-	(*BackupReportingSet)(nil),            // 212: quorate.cluster.v1.BackupReportingSet
-	(*BackupReport)(nil),                  // 213: quorate.cluster.v1.BackupReport
-	(*BackupLatest)(nil),                  // 214: quorate.cluster.v1.BackupLatest
-	(*PeerInvite)(nil),                    // 215: quorate.cluster.v1.PeerInvite
-	(*PeerAdd)(nil),                       // 216: quorate.cluster.v1.PeerAdd
-	(*PeerMove)(nil),                      // 217: quorate.cluster.v1.PeerMove
-	(*PeerSet)(nil),                       // 218: quorate.cluster.v1.PeerSet
-	(*PeerRemove)(nil),                    // 219: quorate.cluster.v1.PeerRemove
-	(*PeerHeard)(nil),                     // 220: quorate.cluster.v1.PeerHeard
-	(*SiteAlive)(nil),                     // 221: quorate.cluster.v1.SiteAlive
-	(*ReplicaEnable)(nil),                 // 222: quorate.cluster.v1.ReplicaEnable
-	(*ReplicaDisable)(nil),                // 223: quorate.cluster.v1.ReplicaDisable
-	(*ReplicaDue)(nil),                    // 224: quorate.cluster.v1.ReplicaDue
-	(*ReplicaLate)(nil),                   // 225: quorate.cluster.v1.ReplicaLate
-	(*ReplicaReceive)(nil),                // 226: quorate.cluster.v1.ReplicaReceive
-	(*ReplicaLeave)(nil),                  // 227: quorate.cluster.v1.ReplicaLeave
-	(*ReplicaTake)(nil),                   // 228: quorate.cluster.v1.ReplicaTake
-	(*ReplicaRestore)(nil),                // 229: quorate.cluster.v1.ReplicaRestore
-	(*AuthorityAdd)(nil),                  // 230: quorate.cluster.v1.AuthorityAdd
-	(*AuthorityAdvance)(nil),              // 231: quorate.cluster.v1.AuthorityAdvance
-	(*AdministratorAdd)(nil),              // 232: quorate.cluster.v1.AdministratorAdd
-	(*AdministratorRemove)(nil),           // 233: quorate.cluster.v1.AdministratorRemove
-	(*GossipKey)(nil),                     // 234: quorate.cluster.v1.GossipKey
-	(*ClusterUpgrade)(nil),                // 235: quorate.cluster.v1.ClusterUpgrade
-	(*NodeAdd)(nil),                       // 236: quorate.cluster.v1.NodeAdd
-	(*NodeRemove)(nil),                    // 237: quorate.cluster.v1.NodeRemove
-	(*NodeLeave)(nil),                     // 238: quorate.cluster.v1.NodeLeave
-	(*NodeSet)(nil),                       // 239: quorate.cluster.v1.NodeSet
-	(*NodeDown)(nil),                      // 240: quorate.cluster.v1.NodeDown
-	(*FenceProof)(nil),                    // 241: quorate.cluster.v1.FenceProof
-	(*PowerSet)(nil),                      // 242: quorate.cluster.v1.PowerSet
-	(*PowerCut)(nil),                      // 243: quorate.cluster.v1.PowerCut
-	(*PowerFailed)(nil),                   // 244: quorate.cluster.v1.PowerFailed
-	(*PowerRestored)(nil),                 // 245: quorate.cluster.v1.PowerRestored
-	(*NodeUp)(nil),                        // 246: quorate.cluster.v1.NodeUp
-	(*NodeReport)(nil),                    // 247: quorate.cluster.v1.NodeReport
-	(*DiskAdd)(nil),                       // 248: quorate.cluster.v1.DiskAdd
-	(*DiskClaim)(nil),                     // 249: quorate.cluster.v1.DiskClaim
-	(*PortalAdd)(nil),                     // 250: quorate.cluster.v1.PortalAdd
-	(*PortalRemove)(nil),                  // 251: quorate.cluster.v1.PortalRemove
-	(*DiskRemove)(nil),                    // 252: quorate.cluster.v1.DiskRemove
-	(*QuorumSet)(nil),                     // 253: quorate.cluster.v1.QuorumSet
-	(*WitnessHosted)(nil),                 // 254: quorate.cluster.v1.WitnessHosted
-	(*WitnessDropped)(nil),                // 255: quorate.cluster.v1.WitnessDropped
-	(*CsvEnable)(nil),                     // 256: quorate.cluster.v1.CsvEnable
-	(*VolumeAdd)(nil),                     // 257: quorate.cluster.v1.VolumeAdd
-	(*VolumeAssign)(nil),                  // 258: quorate.cluster.v1.VolumeAssign
-	(*VolumeReport)(nil),                  // 259: quorate.cluster.v1.VolumeReport
-	(*VolumeMove)(nil),                    // 260: quorate.cluster.v1.VolumeMove
-	(*VolumeReleased)(nil),                // 261: quorate.cluster.v1.VolumeReleased
-	(*VolumeMaintenance)(nil),             // 262: quorate.cluster.v1.VolumeMaintenance
-	(*VolumeRemove)(nil),                  // 263: quorate.cluster.v1.VolumeRemove
-	(*VolumeRemoved)(nil),                 // 264: quorate.cluster.v1.VolumeRemoved
-	(*VolumeSet)(nil),                     // 265: quorate.cluster.v1.VolumeSet
-	(*VolumeUnmap)(nil),                   // 266: quorate.cluster.v1.VolumeUnmap
-	(*VolumeGrown)(nil),                   // 267: quorate.cluster.v1.VolumeGrown
-	(*GroupAdd)(nil),                      // 268: quorate.cluster.v1.GroupAdd
-	(*GroupPolicySet)(nil),                // 269: quorate.cluster.v1.GroupPolicySet
-	(*ResourceSet)(nil),                   // 270: quorate.cluster.v1.ResourceSet
-	(*ResourceRemove)(nil),                // 271: quorate.cluster.v1.ResourceRemove
-	(*GroupHealth)(nil),                   // 272: quorate.cluster.v1.GroupHealth
-	(*GroupAnswer)(nil),                   // 273: quorate.cluster.v1.GroupAnswer
-	(*AffinitySet)(nil),                   // 274: quorate.cluster.v1.AffinitySet
-	(*AffinityRemove)(nil),                // 275: quorate.cluster.v1.AffinityRemove
-	(*PlacementSet)(nil),                  // 276: quorate.cluster.v1.PlacementSet
-	(*QuarantineEnd)(nil),                 // 277: quorate.cluster.v1.QuarantineEnd
-	(*BalanceSet)(nil),                    // 278: quorate.cluster.v1.BalanceSet
-	(*NodeClassify)(nil),                  // 279: quorate.cluster.v1.NodeClassify
-	(*UpdateStart)(nil),                   // 280: quorate.cluster.v1.UpdateStart
-	(*UpdateAdvance)(nil),                 // 281: quorate.cluster.v1.UpdateAdvance
-	(*UpdateEnd)(nil),                     // 282: quorate.cluster.v1.UpdateEnd
-	(*UpdateResume)(nil),                  // 283: quorate.cluster.v1.UpdateResume
-	(*UpdateBegun)(nil),                   // 284: quorate.cluster.v1.UpdateBegun
-	(*UpdateProved)(nil),                  // 285: quorate.cluster.v1.UpdateProved
-	(*NetworkPlanSet)(nil),                // 286: quorate.cluster.v1.NetworkPlanSet
-	(*UpdateRan)(nil),                     // 287: quorate.cluster.v1.UpdateRan
-	(*RoomReport)(nil),                    // 288: quorate.cluster.v1.RoomReport
-	(*GroupRemove)(nil),                   // 289: quorate.cluster.v1.GroupRemove
-	(*GroupDesire)(nil),                   // 290: quorate.cluster.v1.GroupDesire
-	(*GroupAssign)(nil),                   // 291: quorate.cluster.v1.GroupAssign
-	(*GroupReport)(nil),                   // 292: quorate.cluster.v1.GroupReport
-	(*GroupSave)(nil),                     // 293: quorate.cluster.v1.GroupSave
-	(*GroupSaved)(nil),                    // 294: quorate.cluster.v1.GroupSaved
-	(*GroupSaveEnd)(nil),                  // 295: quorate.cluster.v1.GroupSaveEnd
-	(*GroupResume)(nil),                   // 296: quorate.cluster.v1.GroupResume
-	(*GroupDiscard)(nil),                  // 297: quorate.cluster.v1.GroupDiscard
-	(*CheckpointCreate)(nil),              // 298: quorate.cluster.v1.CheckpointCreate
-	(*CheckpointRevert)(nil),              // 299: quorate.cluster.v1.CheckpointRevert
-	(*CheckpointRename)(nil),              // 300: quorate.cluster.v1.CheckpointRename
-	(*CheckpointDelete)(nil),              // 301: quorate.cluster.v1.CheckpointDelete
-	(*CheckpointsBegin)(nil),              // 302: quorate.cluster.v1.CheckpointsBegin
-	(*CheckpointsStep)(nil),               // 303: quorate.cluster.v1.CheckpointsStep
-	(*LayerMade)(nil),                     // 304: quorate.cluster.v1.LayerMade
-	(*CheckpointTaken)(nil),               // 305: quorate.cluster.v1.CheckpointTaken
-	(*CheckpointsEnd)(nil),                // 306: quorate.cluster.v1.CheckpointsEnd
-	(*CheckpointsAdopt)(nil),              // 307: quorate.cluster.v1.CheckpointsAdopt
-	(*Fill)(nil),                          // 308: quorate.cluster.v1.Fill
-	(*FillSource)(nil),                    // 309: quorate.cluster.v1.FillSource
-	(*EstateSource)(nil),                  // 310: quorate.cluster.v1.EstateSource
-	(*EstateAccess)(nil),                  // 311: quorate.cluster.v1.EstateAccess
-	(*EstateChoice)(nil),                  // 312: quorate.cluster.v1.EstateChoice
-	(*EstateImport)(nil),                  // 313: quorate.cluster.v1.EstateImport
-	(*EstateItem)(nil),                    // 314: quorate.cluster.v1.EstateItem
-	(*EstateNetwork)(nil),                 // 315: quorate.cluster.v1.EstateNetwork
-	(*EstateSourceSet)(nil),               // 316: quorate.cluster.v1.EstateSourceSet
-	(*EstateSourceRemove)(nil),            // 317: quorate.cluster.v1.EstateSourceRemove
-	(*EstateChoose)(nil),                  // 318: quorate.cluster.v1.EstateChoose
-	(*EstateStep)(nil),                    // 319: quorate.cluster.v1.EstateStep
-	(*EstateEnd)(nil),                     // 320: quorate.cluster.v1.EstateEnd
-	(*ImportSource)(nil),                  // 321: quorate.cluster.v1.ImportSource
-	(*ImportImage)(nil),                   // 322: quorate.cluster.v1.ImportImage
-	(*FillProgress)(nil),                  // 323: quorate.cluster.v1.FillProgress
-	(*FillReport)(nil),                    // 324: quorate.cluster.v1.FillReport
-	(*CheckpointsWarn)(nil),               // 325: quorate.cluster.v1.CheckpointsWarn
-	(*GroupRename)(nil),                   // 326: quorate.cluster.v1.GroupRename
-	(*GroupMove)(nil),                     // 327: quorate.cluster.v1.GroupMove
-	(*MigrationStart)(nil),                // 328: quorate.cluster.v1.MigrationStart
-	(*MigrationBegin)(nil),                // 329: quorate.cluster.v1.MigrationBegin
-	(*MigrationSet)(nil),                  // 330: quorate.cluster.v1.MigrationSet
-	(*StorageMoveStart)(nil),              // 331: quorate.cluster.v1.StorageMoveStart
-	(*StorageMoveBegin)(nil),              // 332: quorate.cluster.v1.StorageMoveBegin
-	(*StorageMoveSwitch)(nil),             // 333: quorate.cluster.v1.StorageMoveSwitch
-	(*StorageMoveFail)(nil),               // 334: quorate.cluster.v1.StorageMoveFail
-	(*StorageMoveEnd)(nil),                // 335: quorate.cluster.v1.StorageMoveEnd
-	(*MigrationSwitch)(nil),               // 336: quorate.cluster.v1.MigrationSwitch
-	(*MigrationEnd)(nil),                  // 337: quorate.cluster.v1.MigrationEnd
-	(*MigrationCancel)(nil),               // 338: quorate.cluster.v1.MigrationCancel
-	(*Note)(nil),                          // 339: quorate.cluster.v1.Note
-	(*NetworkSet)(nil),                    // 340: quorate.cluster.v1.NetworkSet
-	(*MigrationOrder)(nil),                // 341: quorate.cluster.v1.MigrationOrder
-	(*PathsReport)(nil),                   // 342: quorate.cluster.v1.PathsReport
-	(*ClusterSet)(nil),                    // 343: quorate.cluster.v1.ClusterSet
-	(*ProfileReport)(nil),                 // 344: quorate.cluster.v1.ProfileReport
-	(*VirtualNetworkSet)(nil),             // 345: quorate.cluster.v1.VirtualNetworkSet
-	(*VlanList)(nil),                      // 346: quorate.cluster.v1.VlanList
-	(*KnownDirectory)(nil),                // 347: quorate.cluster.v1.KnownDirectory
-	(*NodeDisk)(nil),                      // 348: quorate.cluster.v1.NodeDisk
-	(*VirtualNetworkRemove)(nil),          // 349: quorate.cluster.v1.VirtualNetworkRemove
-	(*NodeDrain)(nil),                     // 350: quorate.cluster.v1.NodeDrain
-	(*NodeDrained)(nil),                   // 351: quorate.cluster.v1.NodeDrained
-	(*NodeResume)(nil),                    // 352: quorate.cluster.v1.NodeResume
-	(*DrainHold)(nil),                     // 353: quorate.cluster.v1.DrainHold
-	(*DrainWaits)(nil),                    // 354: quorate.cluster.v1.DrainWaits
-	(*NodeReturned)(nil),                  // 355: quorate.cluster.v1.NodeReturned
-	(*Disarm)(nil),                        // 356: quorate.cluster.v1.Disarm
-	(*DisarmLeft)(nil),                    // 357: quorate.cluster.v1.DisarmLeft
-	(*Arm)(nil),                           // 358: quorate.cluster.v1.Arm
-	(*NodeHeld)(nil),                      // 359: quorate.cluster.v1.NodeHeld
-	(*TrashSet)(nil),                      // 360: quorate.cluster.v1.TrashSet
-	(*MachineIdentity)(nil),               // 361: quorate.cluster.v1.MachineIdentity
-	(*GroupIdentify)(nil),                 // 362: quorate.cluster.v1.GroupIdentify
-	(*GroupVolumes)(nil),                  // 363: quorate.cluster.v1.GroupVolumes
-	(*Quota)(nil),                         // 364: quorate.cluster.v1.Quota
-	(*QuotaRemove)(nil),                   // 365: quorate.cluster.v1.QuotaRemove
-	(*QuotaReservation)(nil),              // 366: quorate.cluster.v1.QuotaReservation
-	(*QuotaRelease)(nil),                  // 367: quorate.cluster.v1.QuotaRelease
-	(*GroupFiles)(nil),                    // 368: quorate.cluster.v1.GroupFiles
-	(*ServerSettings)(nil),                // 369: quorate.cluster.v1.ServerSettings
-	(*Ups)(nil),                           // 370: quorate.cluster.v1.Ups
-	(*UpsCheck)(nil),                      // 371: quorate.cluster.v1.UpsCheck
-	(*ConsoleCertificate)(nil),            // 372: quorate.cluster.v1.ConsoleCertificate
-	(*AcmeAccount)(nil),                   // 373: quorate.cluster.v1.AcmeAccount
-	(*ConsoleCertificateSet)(nil),         // 374: quorate.cluster.v1.ConsoleCertificateSet
-	(*SigningRequest)(nil),                // 375: quorate.cluster.v1.SigningRequest
-	nil,                                   // 376: quorate.cluster.v1.State.NodesEntry
-	nil,                                   // 377: quorate.cluster.v1.State.DisksEntry
-	nil,                                   // 378: quorate.cluster.v1.State.VolumesEntry
-	nil,                                   // 379: quorate.cluster.v1.State.GroupsEntry
-	nil,                                   // 380: quorate.cluster.v1.State.NetworksEntry
-	nil,                                   // 381: quorate.cluster.v1.State.VirtualNetworksEntry
-	nil,                                   // 382: quorate.cluster.v1.State.AffinitiesEntry
-	nil,                                   // 383: quorate.cluster.v1.State.NotifyEntry
-	nil,                                   // 384: quorate.cluster.v1.State.PeersEntry
-	nil,                                   // 385: quorate.cluster.v1.State.ReplicasEntry
-	nil,                                   // 386: quorate.cluster.v1.State.BackupTargetsEntry
-	nil,                                   // 387: quorate.cluster.v1.State.BackupSchedulesEntry
-	nil,                                   // 388: quorate.cluster.v1.State.TasksEntry
-	nil,                                   // 389: quorate.cluster.v1.State.AccountsEntry
-	nil,                                   // 390: quorate.cluster.v1.State.UserDirectoriesEntry
-	nil,                                   // 391: quorate.cluster.v1.State.SessionsEntry
-	nil,                                   // 392: quorate.cluster.v1.State.EstateSourcesEntry
-	nil,                                   // 393: quorate.cluster.v1.State.AnnouncedProblemsEntry
-	nil,                                   // 394: quorate.cluster.v1.BackupSchedule.RemovedEntry
-	nil,                                   // 395: quorate.cluster.v1.Backups.LatestEntry
-	nil,                                   // 396: quorate.cluster.v1.Backups.FailedEntry
-	nil,                                   // 397: quorate.cluster.v1.Backups.CodedFailedEntry
-	nil,                                   // 398: quorate.cluster.v1.Backups.ChecksEntry
-	nil,                                   // 399: quorate.cluster.v1.Baseline.LinksEntry
-	nil,                                   // 400: quorate.cluster.v1.Baseline.KernelPathsEntry
-	nil,                                   // 401: quorate.cluster.v1.NodeFindings.FilesEntry
-	nil,                                   // 402: quorate.cluster.v1.NodeFindings.CpuModelsEntry
-	nil,                                   // 403: quorate.cluster.v1.TargetCheck.LostPointsEntry
-	nil,                                   // 404: quorate.cluster.v1.ChecksReport.MachinesEntry
-	nil,                                   // 405: quorate.cluster.v1.ReplicaChecks.MachinesEntry
-	nil,                                   // 406: quorate.cluster.v1.VirtualNetwork.NodesEntry
-	nil,                                   // 407: quorate.cluster.v1.PowerSwitch.OptionsEntry
-	nil,                                   // 408: quorate.cluster.v1.Drain.SetbacksEntry
-	nil,                                   // 409: quorate.cluster.v1.Returning.SetbacksEntry
-	nil,                                   // 410: quorate.cluster.v1.Bridges.NetworksEntry
-	nil,                                   // 411: quorate.cluster.v1.Disk.NodeUrlsEntry
-	nil,                                   // 412: quorate.cluster.v1.Volume.StatusEntry
-	nil,                                   // 413: quorate.cluster.v1.Resource.SettingsEntry
-	nil,                                   // 414: quorate.cluster.v1.Shutdown.AwaitedEntry
-	nil,                                   // 415: quorate.cluster.v1.Shutdown.EpochsEntry
-	nil,                                   // 416: quorate.cluster.v1.Fill.NamesEntry
-	nil,                                   // 417: quorate.cluster.v1.EstateSource.NetworksEntry
-	nil,                                   // 418: quorate.cluster.v1.EstateSource.ChoicesEntry
-	nil,                                   // 419: quorate.cluster.v1.EstateImport.StoredNetworksEntry
-	nil,                                   // 420: quorate.cluster.v1.EstateChoose.NetworksEntry
-	nil,                                   // 421: quorate.cluster.v1.EstateChoose.ChoicesEntry
-	nil,                                   // 422: quorate.cluster.v1.ImportSource.ImagesEntry
-	nil,                                   // 423: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*netplanpb.NetworkPlan)(nil),         // 424: quorate.netplan.v1.NetworkPlan
-	(*messagepb.Message)(nil),             // 425: quorate.Message
-	(*descriptorpb.FieldOptions)(nil),     // 426: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 427: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 428: google.protobuf.MessageOptions
+	(UplinkState)(0),                      // 12: quorate.cluster.v1.UplinkState
+	(ProofKind)(0),                        // 13: quorate.cluster.v1.ProofKind
+	(QuorumMode)(0),                       // 14: quorate.cluster.v1.QuorumMode
+	(DiskRole)(0),                         // 15: quorate.cluster.v1.DiskRole
+	(Desire)(0),                           // 16: quorate.cluster.v1.Desire
+	(GroupState)(0),                       // 17: quorate.cluster.v1.GroupState
+	(WatchAct)(0),                         // 18: quorate.cluster.v1.WatchAct
+	(Health)(0),                           // 19: quorate.cluster.v1.Health
+	(Priority)(0),                         // 20: quorate.cluster.v1.Priority
+	(Failback)(0),                         // 21: quorate.cluster.v1.Failback
+	(AffinityKind)(0),                     // 22: quorate.cluster.v1.AffinityKind
+	(ShutdownPhase)(0),                    // 23: quorate.cluster.v1.ShutdownPhase
+	(StorageStep)(0),                      // 24: quorate.cluster.v1.StorageStep
+	(Ending)(0),                           // 25: quorate.cluster.v1.Ending
+	(Code)(0),                             // 26: quorate.cluster.v1.Code
+	(*State)(nil),                         // 27: quorate.cluster.v1.State
+	(*Task)(nil),                          // 28: quorate.cluster.v1.Task
+	(*Tasks)(nil),                         // 29: quorate.cluster.v1.Tasks
+	(*Leftover)(nil),                      // 30: quorate.cluster.v1.Leftover
+	(*NotifyTarget)(nil),                  // 31: quorate.cluster.v1.NotifyTarget
+	(*NotifyOutcome)(nil),                 // 32: quorate.cluster.v1.NotifyOutcome
+	(*Mail)(nil),                          // 33: quorate.cluster.v1.Mail
+	(*NotifyProgress)(nil),                // 34: quorate.cluster.v1.NotifyProgress
+	(*Incident)(nil),                      // 35: quorate.cluster.v1.Incident
+	(*IncidentFault)(nil),                 // 36: quorate.cluster.v1.IncidentFault
+	(*IncidentMessage)(nil),               // 37: quorate.cluster.v1.IncidentMessage
+	(*NotifyRepeat)(nil),                  // 38: quorate.cluster.v1.NotifyRepeat
+	(*BackupTarget)(nil),                  // 39: quorate.cluster.v1.BackupTarget
+	(*BackupArchive)(nil),                 // 40: quorate.cluster.v1.BackupArchive
+	(*BackupSchedule)(nil),                // 41: quorate.cluster.v1.BackupSchedule
+	(*BackupVerification)(nil),            // 42: quorate.cluster.v1.BackupVerification
+	(*BackupCheck)(nil),                   // 43: quorate.cluster.v1.BackupCheck
+	(*BackupReporting)(nil),               // 44: quorate.cluster.v1.BackupReporting
+	(*BackupKeep)(nil),                    // 45: quorate.cluster.v1.BackupKeep
+	(*Backups)(nil),                       // 46: quorate.cluster.v1.Backups
+	(*BackupJob)(nil),                     // 47: quorate.cluster.v1.BackupJob
+	(*BackupAttempt)(nil),                 // 48: quorate.cluster.v1.BackupAttempt
+	(*BackupPoint)(nil),                   // 49: quorate.cluster.v1.BackupPoint
+	(*Peer)(nil),                          // 50: quorate.cluster.v1.Peer
+	(*Invitation)(nil),                    // 51: quorate.cluster.v1.Invitation
+	(*Alive)(nil),                         // 52: quorate.cluster.v1.Alive
+	(*Replica)(nil),                       // 53: quorate.cluster.v1.Replica
+	(*ReplicaStanding)(nil),               // 54: quorate.cluster.v1.ReplicaStanding
+	(*Stamp)(nil),                         // 55: quorate.cluster.v1.Stamp
+	(*FailoverRecord)(nil),                // 56: quorate.cluster.v1.FailoverRecord
+	(*ProofStamp)(nil),                    // 57: quorate.cluster.v1.ProofStamp
+	(*FailoverGroup)(nil),                 // 58: quorate.cluster.v1.FailoverGroup
+	(*Cluster)(nil),                       // 59: quorate.cluster.v1.Cluster
+	(*Trust)(nil),                         // 60: quorate.cluster.v1.Trust
+	(*Authority)(nil),                     // 61: quorate.cluster.v1.Authority
+	(*Grant)(nil),                         // 62: quorate.cluster.v1.Grant
+	(*Account)(nil),                       // 63: quorate.cluster.v1.Account
+	(*SecondFactor)(nil),                  // 64: quorate.cluster.v1.SecondFactor
+	(*UserDirectory)(nil),                 // 65: quorate.cluster.v1.UserDirectory
+	(*LdapSettings)(nil),                  // 66: quorate.cluster.v1.LdapSettings
+	(*OidcSettings)(nil),                  // 67: quorate.cluster.v1.OidcSettings
+	(*DirectoryGroup)(nil),                // 68: quorate.cluster.v1.DirectoryGroup
+	(*AccountAdd)(nil),                    // 69: quorate.cluster.v1.AccountAdd
+	(*AccountSet)(nil),                    // 70: quorate.cluster.v1.AccountSet
+	(*AccountRemove)(nil),                 // 71: quorate.cluster.v1.AccountRemove
+	(*AccountSignIn)(nil),                 // 72: quorate.cluster.v1.AccountSignIn
+	(*AccountWrongCodes)(nil),             // 73: quorate.cluster.v1.AccountWrongCodes
+	(*SignInPolicy)(nil),                  // 74: quorate.cluster.v1.SignInPolicy
+	(*SignInPolicySet)(nil),               // 75: quorate.cluster.v1.SignInPolicySet
+	(*Session)(nil),                       // 76: quorate.cluster.v1.Session
+	(*UserSessions)(nil),                  // 77: quorate.cluster.v1.UserSessions
+	(*SessionsSeen)(nil),                  // 78: quorate.cluster.v1.SessionsSeen
+	(*AccessEnd)(nil),                     // 79: quorate.cluster.v1.AccessEnd
+	(*Submission)(nil),                    // 80: quorate.cluster.v1.Submission
+	(*SubmissionResult)(nil),              // 81: quorate.cluster.v1.SubmissionResult
+	(*ConsoleKey)(nil),                    // 82: quorate.cluster.v1.ConsoleKey
+	(*AccountRecheck)(nil),                // 83: quorate.cluster.v1.AccountRecheck
+	(*UserDirectorySet)(nil),              // 84: quorate.cluster.v1.UserDirectorySet
+	(*UserDirectoryRemove)(nil),           // 85: quorate.cluster.v1.UserDirectoryRemove
+	(*UserDirectoryGrant)(nil),            // 86: quorate.cluster.v1.UserDirectoryGrant
+	(*Administrator)(nil),                 // 87: quorate.cluster.v1.Administrator
+	(*Update)(nil),                        // 88: quorate.cluster.v1.Update
+	(*NetworkChange)(nil),                 // 89: quorate.cluster.v1.NetworkChange
+	(*NodeImage)(nil),                     // 90: quorate.cluster.v1.NodeImage
+	(*ImageChange)(nil),                   // 91: quorate.cluster.v1.ImageChange
+	(*ImageTrial)(nil),                    // 92: quorate.cluster.v1.ImageTrial
+	(*Baseline)(nil),                      // 93: quorate.cluster.v1.Baseline
+	(*BridgeVlans)(nil),                   // 94: quorate.cluster.v1.BridgeVlans
+	(*UpdateNode)(nil),                    // 95: quorate.cluster.v1.UpdateNode
+	(*BalanceSettings)(nil),               // 96: quorate.cluster.v1.BalanceSettings
+	(*BalanceHours)(nil),                  // 97: quorate.cluster.v1.BalanceHours
+	(*BalanceRule)(nil),                   // 98: quorate.cluster.v1.BalanceRule
+	(*PlacementSettings)(nil),             // 99: quorate.cluster.v1.PlacementSettings
+	(*Shortage)(nil),                      // 100: quorate.cluster.v1.Shortage
+	(*NodeChecks)(nil),                    // 101: quorate.cluster.v1.NodeChecks
+	(*NodeFindings)(nil),                  // 102: quorate.cluster.v1.NodeFindings
+	(*HardwareFinding)(nil),               // 103: quorate.cluster.v1.HardwareFinding
+	(*TargetCheck)(nil),                   // 104: quorate.cluster.v1.TargetCheck
+	(*CertificateCheck)(nil),              // 105: quorate.cluster.v1.CertificateCheck
+	(*MachineCheck)(nil),                  // 106: quorate.cluster.v1.MachineCheck
+	(*ReplicaCheck)(nil),                  // 107: quorate.cluster.v1.ReplicaCheck
+	(*ChecksReport)(nil),                  // 108: quorate.cluster.v1.ChecksReport
+	(*ChecksAge)(nil),                     // 109: quorate.cluster.v1.ChecksAge
+	(*ReplicaChecks)(nil),                 // 110: quorate.cluster.v1.ReplicaChecks
+	(*Acknowledgement)(nil),               // 111: quorate.cluster.v1.Acknowledgement
+	(*AcknowledgementRemove)(nil),         // 112: quorate.cluster.v1.AcknowledgementRemove
+	(*ProblemsAnnounce)(nil),              // 113: quorate.cluster.v1.ProblemsAnnounce
+	(*LastingProblem)(nil),                // 114: quorate.cluster.v1.LastingProblem
+	(*Disarmed)(nil),                      // 115: quorate.cluster.v1.Disarmed
+	(*MigrationSettings)(nil),             // 116: quorate.cluster.v1.MigrationSettings
+	(*MigrationOptions)(nil),              // 117: quorate.cluster.v1.MigrationOptions
+	(*Network)(nil),                       // 118: quorate.cluster.v1.Network
+	(*VirtualNetwork)(nil),                // 119: quorate.cluster.v1.VirtualNetwork
+	(*Node)(nil),                          // 120: quorate.cluster.v1.Node
+	(*PowerSwitch)(nil),                   // 121: quorate.cluster.v1.PowerSwitch
+	(*Drain)(nil),                         // 122: quorate.cluster.v1.Drain
+	(*Setback)(nil),                       // 123: quorate.cluster.v1.Setback
+	(*Returning)(nil),                     // 124: quorate.cluster.v1.Returning
+	(*Unreached)(nil),                     // 125: quorate.cluster.v1.Unreached
+	(*NodeAddress)(nil),                   // 126: quorate.cluster.v1.NodeAddress
+	(*NodeFacts)(nil),                     // 127: quorate.cluster.v1.NodeFacts
+	(*MachineTypes)(nil),                  // 128: quorate.cluster.v1.MachineTypes
+	(*SanPath)(nil),                       // 129: quorate.cluster.v1.SanPath
+	(*Hardware)(nil),                      // 130: quorate.cluster.v1.Hardware
+	(*NodeTrust)(nil),                     // 131: quorate.cluster.v1.NodeTrust
+	(*Watchdog)(nil),                      // 132: quorate.cluster.v1.Watchdog
+	(*Bridges)(nil),                       // 133: quorate.cluster.v1.Bridges
+	(*Bridge)(nil),                        // 134: quorate.cluster.v1.Bridge
+	(*CpuModel)(nil),                      // 135: quorate.cluster.v1.CpuModel
+	(*Proof)(nil),                         // 136: quorate.cluster.v1.Proof
+	(*Fence)(nil),                         // 137: quorate.cluster.v1.Fence
+	(*Quorum)(nil),                        // 138: quorate.cluster.v1.Quorum
+	(*Disk)(nil),                          // 139: quorate.cluster.v1.Disk
+	(*Claim)(nil),                         // 140: quorate.cluster.v1.Claim
+	(*Volume)(nil),                        // 141: quorate.cluster.v1.Volume
+	(*UnmapStatus)(nil),                   // 142: quorate.cluster.v1.UnmapStatus
+	(*LeftKey)(nil),                       // 143: quorate.cluster.v1.LeftKey
+	(*VolumeStatus)(nil),                  // 144: quorate.cluster.v1.VolumeStatus
+	(*HeldUp)(nil),                        // 145: quorate.cluster.v1.HeldUp
+	(*Pauses)(nil),                        // 146: quorate.cluster.v1.Pauses
+	(*Group)(nil),                         // 147: quorate.cluster.v1.Group
+	(*Watch)(nil),                         // 148: quorate.cluster.v1.Watch
+	(*GuestHealth)(nil),                   // 149: quorate.cluster.v1.GuestHealth
+	(*WatchAnswer)(nil),                   // 150: quorate.cluster.v1.WatchAnswer
+	(*Resource)(nil),                      // 151: quorate.cluster.v1.Resource
+	(*AnyOf)(nil),                         // 152: quorate.cluster.v1.AnyOf
+	(*ResourcePolicy)(nil),                // 153: quorate.cluster.v1.ResourcePolicy
+	(*ResourceStatus)(nil),                // 154: quorate.cluster.v1.ResourceStatus
+	(*Failover)(nil),                      // 155: quorate.cluster.v1.Failover
+	(*GroupPolicy)(nil),                   // 156: quorate.cluster.v1.GroupPolicy
+	(*Affinity)(nil),                      // 157: quorate.cluster.v1.Affinity
+	(*Saving)(nil),                        // 158: quorate.cluster.v1.Saving
+	(*Control)(nil),                       // 159: quorate.cluster.v1.Control
+	(*GroupControl)(nil),                  // 160: quorate.cluster.v1.GroupControl
+	(*GroupControlEnd)(nil),               // 161: quorate.cluster.v1.GroupControlEnd
+	(*GroupTags)(nil),                     // 162: quorate.cluster.v1.GroupTags
+	(*GuestInfo)(nil),                     // 163: quorate.cluster.v1.GuestInfo
+	(*GroupGuest)(nil),                    // 164: quorate.cluster.v1.GroupGuest
+	(*Shutdown)(nil),                      // 165: quorate.cluster.v1.Shutdown
+	(*ShutdownBegin)(nil),                 // 166: quorate.cluster.v1.ShutdownBegin
+	(*ShutdownHold)(nil),                  // 167: quorate.cluster.v1.ShutdownHold
+	(*ShutdownAdvance)(nil),               // 168: quorate.cluster.v1.ShutdownAdvance
+	(*ShutdownNodeBack)(nil),              // 169: quorate.cluster.v1.ShutdownNodeBack
+	(*ShutdownCancel)(nil),                // 170: quorate.cluster.v1.ShutdownCancel
+	(*SavedState)(nil),                    // 171: quorate.cluster.v1.SavedState
+	(*Checkpoints)(nil),                   // 172: quorate.cluster.v1.Checkpoints
+	(*Checkpoint)(nil),                    // 173: quorate.cluster.v1.Checkpoint
+	(*CheckpointDisk)(nil),                // 174: quorate.cluster.v1.CheckpointDisk
+	(*CheckpointRequest)(nil),             // 175: quorate.cluster.v1.CheckpointRequest
+	(*SavedBy)(nil),                       // 176: quorate.cluster.v1.SavedBy
+	(*StorageMove)(nil),                   // 177: quorate.cluster.v1.StorageMove
+	(*Cards)(nil),                         // 178: quorate.cluster.v1.Cards
+	(*GroupStatus)(nil),                   // 179: quorate.cluster.v1.GroupStatus
+	(*MachineSize)(nil),                   // 180: quorate.cluster.v1.MachineSize
+	(*Migration)(nil),                     // 181: quorate.cluster.v1.Migration
+	(*RecordSettings)(nil),                // 182: quorate.cluster.v1.RecordSettings
+	(*Syslog)(nil),                        // 183: quorate.cluster.v1.Syslog
+	(*SyslogRemove)(nil),                  // 184: quorate.cluster.v1.SyslogRemove
+	(*Event)(nil),                         // 185: quorate.cluster.v1.Event
+	(*Applied)(nil),                       // 186: quorate.cluster.v1.Applied
+	(*Result)(nil),                        // 187: quorate.cluster.v1.Result
+	(*Command)(nil),                       // 188: quorate.cluster.v1.Command
+	(*TaskBegin)(nil),                     // 189: quorate.cluster.v1.TaskBegin
+	(*TaskCommit)(nil),                    // 190: quorate.cluster.v1.TaskCommit
+	(*TaskEnd)(nil),                       // 191: quorate.cluster.v1.TaskEnd
+	(*TaskCancel)(nil),                    // 192: quorate.cluster.v1.TaskCancel
+	(*TaskProgress)(nil),                  // 193: quorate.cluster.v1.TaskProgress
+	(*TaskBytes)(nil),                     // 194: quorate.cluster.v1.TaskBytes
+	(*ReplicaYield)(nil),                  // 195: quorate.cluster.v1.ReplicaYield
+	(*LeftoverRemoved)(nil),               // 196: quorate.cluster.v1.LeftoverRemoved
+	(*NotifyAdd)(nil),                     // 197: quorate.cluster.v1.NotifyAdd
+	(*NotifyRemove)(nil),                  // 198: quorate.cluster.v1.NotifyRemove
+	(*NotifyAdvance)(nil),                 // 199: quorate.cluster.v1.NotifyAdvance
+	(*NotifySet)(nil),                     // 200: quorate.cluster.v1.NotifySet
+	(*NotifyTried)(nil),                   // 201: quorate.cluster.v1.NotifyTried
+	(*BackupTargetSet)(nil),               // 202: quorate.cluster.v1.BackupTargetSet
+	(*BackupTargetRemove)(nil),            // 203: quorate.cluster.v1.BackupTargetRemove
+	(*BackupScheduleSet)(nil),             // 204: quorate.cluster.v1.BackupScheduleSet
+	(*BackupScheduleRemove)(nil),          // 205: quorate.cluster.v1.BackupScheduleRemove
+	(*BackupSlot)(nil),                    // 206: quorate.cluster.v1.BackupSlot
+	(*BackupRun)(nil),                     // 207: quorate.cluster.v1.BackupRun
+	(*BackupCancel)(nil),                  // 208: quorate.cluster.v1.BackupCancel
+	(*BackupBegin)(nil),                   // 209: quorate.cluster.v1.BackupBegin
+	(*BackupEnd)(nil),                     // 210: quorate.cluster.v1.BackupEnd
+	(*BackupRead)(nil),                    // 211: quorate.cluster.v1.BackupRead
+	(*BackupChecked)(nil),                 // 212: quorate.cluster.v1.BackupChecked
+	(*BackupReportingSet)(nil),            // 213: quorate.cluster.v1.BackupReportingSet
+	(*BackupReport)(nil),                  // 214: quorate.cluster.v1.BackupReport
+	(*BackupLatest)(nil),                  // 215: quorate.cluster.v1.BackupLatest
+	(*PeerInvite)(nil),                    // 216: quorate.cluster.v1.PeerInvite
+	(*PeerAdd)(nil),                       // 217: quorate.cluster.v1.PeerAdd
+	(*PeerMove)(nil),                      // 218: quorate.cluster.v1.PeerMove
+	(*PeerSet)(nil),                       // 219: quorate.cluster.v1.PeerSet
+	(*PeerRemove)(nil),                    // 220: quorate.cluster.v1.PeerRemove
+	(*PeerHeard)(nil),                     // 221: quorate.cluster.v1.PeerHeard
+	(*SiteAlive)(nil),                     // 222: quorate.cluster.v1.SiteAlive
+	(*ReplicaEnable)(nil),                 // 223: quorate.cluster.v1.ReplicaEnable
+	(*ReplicaDisable)(nil),                // 224: quorate.cluster.v1.ReplicaDisable
+	(*ReplicaDue)(nil),                    // 225: quorate.cluster.v1.ReplicaDue
+	(*ReplicaLate)(nil),                   // 226: quorate.cluster.v1.ReplicaLate
+	(*ReplicaReceive)(nil),                // 227: quorate.cluster.v1.ReplicaReceive
+	(*ReplicaLeave)(nil),                  // 228: quorate.cluster.v1.ReplicaLeave
+	(*ReplicaTake)(nil),                   // 229: quorate.cluster.v1.ReplicaTake
+	(*ReplicaRestore)(nil),                // 230: quorate.cluster.v1.ReplicaRestore
+	(*AuthorityAdd)(nil),                  // 231: quorate.cluster.v1.AuthorityAdd
+	(*AuthorityAdvance)(nil),              // 232: quorate.cluster.v1.AuthorityAdvance
+	(*AdministratorAdd)(nil),              // 233: quorate.cluster.v1.AdministratorAdd
+	(*AdministratorRemove)(nil),           // 234: quorate.cluster.v1.AdministratorRemove
+	(*GossipKey)(nil),                     // 235: quorate.cluster.v1.GossipKey
+	(*ClusterUpgrade)(nil),                // 236: quorate.cluster.v1.ClusterUpgrade
+	(*NodeAdd)(nil),                       // 237: quorate.cluster.v1.NodeAdd
+	(*NodeRemove)(nil),                    // 238: quorate.cluster.v1.NodeRemove
+	(*NodeLeave)(nil),                     // 239: quorate.cluster.v1.NodeLeave
+	(*NodeSet)(nil),                       // 240: quorate.cluster.v1.NodeSet
+	(*NodeDown)(nil),                      // 241: quorate.cluster.v1.NodeDown
+	(*FenceProof)(nil),                    // 242: quorate.cluster.v1.FenceProof
+	(*PowerSet)(nil),                      // 243: quorate.cluster.v1.PowerSet
+	(*PowerCut)(nil),                      // 244: quorate.cluster.v1.PowerCut
+	(*PowerFailed)(nil),                   // 245: quorate.cluster.v1.PowerFailed
+	(*PowerRestored)(nil),                 // 246: quorate.cluster.v1.PowerRestored
+	(*NodeUp)(nil),                        // 247: quorate.cluster.v1.NodeUp
+	(*NodeReport)(nil),                    // 248: quorate.cluster.v1.NodeReport
+	(*DiskAdd)(nil),                       // 249: quorate.cluster.v1.DiskAdd
+	(*DiskClaim)(nil),                     // 250: quorate.cluster.v1.DiskClaim
+	(*PortalAdd)(nil),                     // 251: quorate.cluster.v1.PortalAdd
+	(*PortalRemove)(nil),                  // 252: quorate.cluster.v1.PortalRemove
+	(*DiskRemove)(nil),                    // 253: quorate.cluster.v1.DiskRemove
+	(*QuorumSet)(nil),                     // 254: quorate.cluster.v1.QuorumSet
+	(*WitnessHosted)(nil),                 // 255: quorate.cluster.v1.WitnessHosted
+	(*WitnessDropped)(nil),                // 256: quorate.cluster.v1.WitnessDropped
+	(*CsvEnable)(nil),                     // 257: quorate.cluster.v1.CsvEnable
+	(*VolumeAdd)(nil),                     // 258: quorate.cluster.v1.VolumeAdd
+	(*VolumeAssign)(nil),                  // 259: quorate.cluster.v1.VolumeAssign
+	(*VolumeReport)(nil),                  // 260: quorate.cluster.v1.VolumeReport
+	(*VolumeMove)(nil),                    // 261: quorate.cluster.v1.VolumeMove
+	(*VolumeReleased)(nil),                // 262: quorate.cluster.v1.VolumeReleased
+	(*VolumeMaintenance)(nil),             // 263: quorate.cluster.v1.VolumeMaintenance
+	(*VolumeRemove)(nil),                  // 264: quorate.cluster.v1.VolumeRemove
+	(*VolumeRemoved)(nil),                 // 265: quorate.cluster.v1.VolumeRemoved
+	(*VolumeSet)(nil),                     // 266: quorate.cluster.v1.VolumeSet
+	(*VolumeUnmap)(nil),                   // 267: quorate.cluster.v1.VolumeUnmap
+	(*VolumeGrown)(nil),                   // 268: quorate.cluster.v1.VolumeGrown
+	(*GroupAdd)(nil),                      // 269: quorate.cluster.v1.GroupAdd
+	(*GroupPolicySet)(nil),                // 270: quorate.cluster.v1.GroupPolicySet
+	(*ResourceSet)(nil),                   // 271: quorate.cluster.v1.ResourceSet
+	(*ResourceRemove)(nil),                // 272: quorate.cluster.v1.ResourceRemove
+	(*GroupHealth)(nil),                   // 273: quorate.cluster.v1.GroupHealth
+	(*GroupAnswer)(nil),                   // 274: quorate.cluster.v1.GroupAnswer
+	(*AffinitySet)(nil),                   // 275: quorate.cluster.v1.AffinitySet
+	(*AffinityRemove)(nil),                // 276: quorate.cluster.v1.AffinityRemove
+	(*PlacementSet)(nil),                  // 277: quorate.cluster.v1.PlacementSet
+	(*QuarantineEnd)(nil),                 // 278: quorate.cluster.v1.QuarantineEnd
+	(*BalanceSet)(nil),                    // 279: quorate.cluster.v1.BalanceSet
+	(*NodeClassify)(nil),                  // 280: quorate.cluster.v1.NodeClassify
+	(*UpdateStart)(nil),                   // 281: quorate.cluster.v1.UpdateStart
+	(*UpdateAdvance)(nil),                 // 282: quorate.cluster.v1.UpdateAdvance
+	(*UpdateEnd)(nil),                     // 283: quorate.cluster.v1.UpdateEnd
+	(*UpdateResume)(nil),                  // 284: quorate.cluster.v1.UpdateResume
+	(*UpdateBegun)(nil),                   // 285: quorate.cluster.v1.UpdateBegun
+	(*UpdateProved)(nil),                  // 286: quorate.cluster.v1.UpdateProved
+	(*NetworkPlanSet)(nil),                // 287: quorate.cluster.v1.NetworkPlanSet
+	(*UpdateRan)(nil),                     // 288: quorate.cluster.v1.UpdateRan
+	(*RoomReport)(nil),                    // 289: quorate.cluster.v1.RoomReport
+	(*GroupRemove)(nil),                   // 290: quorate.cluster.v1.GroupRemove
+	(*GroupDesire)(nil),                   // 291: quorate.cluster.v1.GroupDesire
+	(*GroupAssign)(nil),                   // 292: quorate.cluster.v1.GroupAssign
+	(*GroupReport)(nil),                   // 293: quorate.cluster.v1.GroupReport
+	(*GroupSave)(nil),                     // 294: quorate.cluster.v1.GroupSave
+	(*GroupSaved)(nil),                    // 295: quorate.cluster.v1.GroupSaved
+	(*GroupSaveEnd)(nil),                  // 296: quorate.cluster.v1.GroupSaveEnd
+	(*GroupResume)(nil),                   // 297: quorate.cluster.v1.GroupResume
+	(*GroupDiscard)(nil),                  // 298: quorate.cluster.v1.GroupDiscard
+	(*CheckpointCreate)(nil),              // 299: quorate.cluster.v1.CheckpointCreate
+	(*CheckpointRevert)(nil),              // 300: quorate.cluster.v1.CheckpointRevert
+	(*CheckpointRename)(nil),              // 301: quorate.cluster.v1.CheckpointRename
+	(*CheckpointDelete)(nil),              // 302: quorate.cluster.v1.CheckpointDelete
+	(*CheckpointsBegin)(nil),              // 303: quorate.cluster.v1.CheckpointsBegin
+	(*CheckpointsStep)(nil),               // 304: quorate.cluster.v1.CheckpointsStep
+	(*LayerMade)(nil),                     // 305: quorate.cluster.v1.LayerMade
+	(*CheckpointTaken)(nil),               // 306: quorate.cluster.v1.CheckpointTaken
+	(*CheckpointsEnd)(nil),                // 307: quorate.cluster.v1.CheckpointsEnd
+	(*CheckpointsAdopt)(nil),              // 308: quorate.cluster.v1.CheckpointsAdopt
+	(*Fill)(nil),                          // 309: quorate.cluster.v1.Fill
+	(*FillSource)(nil),                    // 310: quorate.cluster.v1.FillSource
+	(*EstateSource)(nil),                  // 311: quorate.cluster.v1.EstateSource
+	(*EstateAccess)(nil),                  // 312: quorate.cluster.v1.EstateAccess
+	(*EstateChoice)(nil),                  // 313: quorate.cluster.v1.EstateChoice
+	(*EstateImport)(nil),                  // 314: quorate.cluster.v1.EstateImport
+	(*EstateItem)(nil),                    // 315: quorate.cluster.v1.EstateItem
+	(*EstateNetwork)(nil),                 // 316: quorate.cluster.v1.EstateNetwork
+	(*EstateSourceSet)(nil),               // 317: quorate.cluster.v1.EstateSourceSet
+	(*EstateSourceRemove)(nil),            // 318: quorate.cluster.v1.EstateSourceRemove
+	(*EstateChoose)(nil),                  // 319: quorate.cluster.v1.EstateChoose
+	(*EstateStep)(nil),                    // 320: quorate.cluster.v1.EstateStep
+	(*EstateEnd)(nil),                     // 321: quorate.cluster.v1.EstateEnd
+	(*ImportSource)(nil),                  // 322: quorate.cluster.v1.ImportSource
+	(*ImportImage)(nil),                   // 323: quorate.cluster.v1.ImportImage
+	(*FillProgress)(nil),                  // 324: quorate.cluster.v1.FillProgress
+	(*FillReport)(nil),                    // 325: quorate.cluster.v1.FillReport
+	(*CheckpointsWarn)(nil),               // 326: quorate.cluster.v1.CheckpointsWarn
+	(*GroupRename)(nil),                   // 327: quorate.cluster.v1.GroupRename
+	(*GroupMove)(nil),                     // 328: quorate.cluster.v1.GroupMove
+	(*MigrationStart)(nil),                // 329: quorate.cluster.v1.MigrationStart
+	(*MigrationBegin)(nil),                // 330: quorate.cluster.v1.MigrationBegin
+	(*MigrationSet)(nil),                  // 331: quorate.cluster.v1.MigrationSet
+	(*StorageMoveStart)(nil),              // 332: quorate.cluster.v1.StorageMoveStart
+	(*StorageMoveBegin)(nil),              // 333: quorate.cluster.v1.StorageMoveBegin
+	(*StorageMoveSwitch)(nil),             // 334: quorate.cluster.v1.StorageMoveSwitch
+	(*StorageMoveFail)(nil),               // 335: quorate.cluster.v1.StorageMoveFail
+	(*StorageMoveEnd)(nil),                // 336: quorate.cluster.v1.StorageMoveEnd
+	(*MigrationSwitch)(nil),               // 337: quorate.cluster.v1.MigrationSwitch
+	(*MigrationEnd)(nil),                  // 338: quorate.cluster.v1.MigrationEnd
+	(*MigrationCancel)(nil),               // 339: quorate.cluster.v1.MigrationCancel
+	(*Note)(nil),                          // 340: quorate.cluster.v1.Note
+	(*NetworkSet)(nil),                    // 341: quorate.cluster.v1.NetworkSet
+	(*MigrationOrder)(nil),                // 342: quorate.cluster.v1.MigrationOrder
+	(*PathsReport)(nil),                   // 343: quorate.cluster.v1.PathsReport
+	(*ClusterSet)(nil),                    // 344: quorate.cluster.v1.ClusterSet
+	(*ProfileReport)(nil),                 // 345: quorate.cluster.v1.ProfileReport
+	(*VirtualNetworkSet)(nil),             // 346: quorate.cluster.v1.VirtualNetworkSet
+	(*VlanList)(nil),                      // 347: quorate.cluster.v1.VlanList
+	(*KnownDirectory)(nil),                // 348: quorate.cluster.v1.KnownDirectory
+	(*NodeDisk)(nil),                      // 349: quorate.cluster.v1.NodeDisk
+	(*VirtualNetworkRemove)(nil),          // 350: quorate.cluster.v1.VirtualNetworkRemove
+	(*NodeDrain)(nil),                     // 351: quorate.cluster.v1.NodeDrain
+	(*NodeDrained)(nil),                   // 352: quorate.cluster.v1.NodeDrained
+	(*NodeResume)(nil),                    // 353: quorate.cluster.v1.NodeResume
+	(*DrainHold)(nil),                     // 354: quorate.cluster.v1.DrainHold
+	(*DrainWaits)(nil),                    // 355: quorate.cluster.v1.DrainWaits
+	(*NodeReturned)(nil),                  // 356: quorate.cluster.v1.NodeReturned
+	(*Disarm)(nil),                        // 357: quorate.cluster.v1.Disarm
+	(*DisarmLeft)(nil),                    // 358: quorate.cluster.v1.DisarmLeft
+	(*Arm)(nil),                           // 359: quorate.cluster.v1.Arm
+	(*NodeHeld)(nil),                      // 360: quorate.cluster.v1.NodeHeld
+	(*TrashSet)(nil),                      // 361: quorate.cluster.v1.TrashSet
+	(*MachineIdentity)(nil),               // 362: quorate.cluster.v1.MachineIdentity
+	(*GroupIdentify)(nil),                 // 363: quorate.cluster.v1.GroupIdentify
+	(*GroupVolumes)(nil),                  // 364: quorate.cluster.v1.GroupVolumes
+	(*Quota)(nil),                         // 365: quorate.cluster.v1.Quota
+	(*QuotaRemove)(nil),                   // 366: quorate.cluster.v1.QuotaRemove
+	(*QuotaReservation)(nil),              // 367: quorate.cluster.v1.QuotaReservation
+	(*QuotaRelease)(nil),                  // 368: quorate.cluster.v1.QuotaRelease
+	(*GroupFiles)(nil),                    // 369: quorate.cluster.v1.GroupFiles
+	(*ServerSettings)(nil),                // 370: quorate.cluster.v1.ServerSettings
+	(*Ups)(nil),                           // 371: quorate.cluster.v1.Ups
+	(*UpsCheck)(nil),                      // 372: quorate.cluster.v1.UpsCheck
+	(*ConsoleCertificate)(nil),            // 373: quorate.cluster.v1.ConsoleCertificate
+	(*AcmeAccount)(nil),                   // 374: quorate.cluster.v1.AcmeAccount
+	(*ConsoleCertificateSet)(nil),         // 375: quorate.cluster.v1.ConsoleCertificateSet
+	(*SigningRequest)(nil),                // 376: quorate.cluster.v1.SigningRequest
+	nil,                                   // 377: quorate.cluster.v1.State.NodesEntry
+	nil,                                   // 378: quorate.cluster.v1.State.DisksEntry
+	nil,                                   // 379: quorate.cluster.v1.State.VolumesEntry
+	nil,                                   // 380: quorate.cluster.v1.State.GroupsEntry
+	nil,                                   // 381: quorate.cluster.v1.State.NetworksEntry
+	nil,                                   // 382: quorate.cluster.v1.State.VirtualNetworksEntry
+	nil,                                   // 383: quorate.cluster.v1.State.AffinitiesEntry
+	nil,                                   // 384: quorate.cluster.v1.State.NotifyEntry
+	nil,                                   // 385: quorate.cluster.v1.State.PeersEntry
+	nil,                                   // 386: quorate.cluster.v1.State.ReplicasEntry
+	nil,                                   // 387: quorate.cluster.v1.State.BackupTargetsEntry
+	nil,                                   // 388: quorate.cluster.v1.State.BackupSchedulesEntry
+	nil,                                   // 389: quorate.cluster.v1.State.TasksEntry
+	nil,                                   // 390: quorate.cluster.v1.State.AccountsEntry
+	nil,                                   // 391: quorate.cluster.v1.State.UserDirectoriesEntry
+	nil,                                   // 392: quorate.cluster.v1.State.SessionsEntry
+	nil,                                   // 393: quorate.cluster.v1.State.EstateSourcesEntry
+	nil,                                   // 394: quorate.cluster.v1.State.AnnouncedProblemsEntry
+	nil,                                   // 395: quorate.cluster.v1.BackupSchedule.RemovedEntry
+	nil,                                   // 396: quorate.cluster.v1.Backups.LatestEntry
+	nil,                                   // 397: quorate.cluster.v1.Backups.FailedEntry
+	nil,                                   // 398: quorate.cluster.v1.Backups.CodedFailedEntry
+	nil,                                   // 399: quorate.cluster.v1.Backups.ChecksEntry
+	nil,                                   // 400: quorate.cluster.v1.Baseline.LinksEntry
+	nil,                                   // 401: quorate.cluster.v1.Baseline.KernelPathsEntry
+	nil,                                   // 402: quorate.cluster.v1.NodeFindings.FilesEntry
+	nil,                                   // 403: quorate.cluster.v1.NodeFindings.CpuModelsEntry
+	nil,                                   // 404: quorate.cluster.v1.TargetCheck.LostPointsEntry
+	nil,                                   // 405: quorate.cluster.v1.ChecksReport.MachinesEntry
+	nil,                                   // 406: quorate.cluster.v1.ReplicaChecks.MachinesEntry
+	nil,                                   // 407: quorate.cluster.v1.VirtualNetwork.NodesEntry
+	nil,                                   // 408: quorate.cluster.v1.Node.UplinkSetbacksEntry
+	nil,                                   // 409: quorate.cluster.v1.PowerSwitch.OptionsEntry
+	nil,                                   // 410: quorate.cluster.v1.Drain.SetbacksEntry
+	nil,                                   // 411: quorate.cluster.v1.Returning.SetbacksEntry
+	nil,                                   // 412: quorate.cluster.v1.Bridges.NetworksEntry
+	nil,                                   // 413: quorate.cluster.v1.Disk.NodeUrlsEntry
+	nil,                                   // 414: quorate.cluster.v1.Volume.StatusEntry
+	nil,                                   // 415: quorate.cluster.v1.Resource.SettingsEntry
+	nil,                                   // 416: quorate.cluster.v1.Shutdown.AwaitedEntry
+	nil,                                   // 417: quorate.cluster.v1.Shutdown.EpochsEntry
+	nil,                                   // 418: quorate.cluster.v1.Fill.NamesEntry
+	nil,                                   // 419: quorate.cluster.v1.EstateSource.NetworksEntry
+	nil,                                   // 420: quorate.cluster.v1.EstateSource.ChoicesEntry
+	nil,                                   // 421: quorate.cluster.v1.EstateImport.StoredNetworksEntry
+	nil,                                   // 422: quorate.cluster.v1.EstateChoose.NetworksEntry
+	nil,                                   // 423: quorate.cluster.v1.EstateChoose.ChoicesEntry
+	nil,                                   // 424: quorate.cluster.v1.ImportSource.ImagesEntry
+	nil,                                   // 425: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	(*netplanpb.NetworkPlan)(nil),         // 426: quorate.netplan.v1.NetworkPlan
+	(*messagepb.Message)(nil),             // 427: quorate.Message
+	(*descriptorpb.FieldOptions)(nil),     // 428: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 429: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 430: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
-	58,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
-	376, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
-	137, // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
-	377, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
-	378, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
-	379, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
-	184, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
-	181, // 7: quorate.cluster.v1.State.record:type_name -> quorate.cluster.v1.RecordSettings
-	185, // 8: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
-	380, // 9: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
-	381, // 10: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
-	382, // 11: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
-	55,  // 12: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
-	383, // 13: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
-	384, // 14: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
-	385, // 15: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
-	50,  // 16: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
-	51,  // 17: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
-	386, // 18: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
-	387, // 19: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
-	46,  // 20: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
-	43,  // 21: quorate.cluster.v1.State.backup_reporting:type_name -> quorate.cluster.v1.BackupReporting
-	388, // 22: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
-	27,  // 23: quorate.cluster.v1.State.claims:type_name -> quorate.cluster.v1.Task
-	27,  // 24: quorate.cluster.v1.State.ended_tasks:type_name -> quorate.cluster.v1.Task
-	29,  // 25: quorate.cluster.v1.State.leftovers:type_name -> quorate.cluster.v1.Leftover
-	347, // 26: quorate.cluster.v1.State.directories:type_name -> quorate.cluster.v1.KnownDirectory
-	389, // 27: quorate.cluster.v1.State.accounts:type_name -> quorate.cluster.v1.State.AccountsEntry
-	390, // 28: quorate.cluster.v1.State.user_directories:type_name -> quorate.cluster.v1.State.UserDirectoriesEntry
-	364, // 29: quorate.cluster.v1.State.quotas:type_name -> quorate.cluster.v1.Quota
-	366, // 30: quorate.cluster.v1.State.quota_reservations:type_name -> quorate.cluster.v1.QuotaReservation
-	424, // 31: quorate.cluster.v1.State.network_plan:type_name -> quorate.netplan.v1.NetworkPlan
-	73,  // 32: quorate.cluster.v1.State.sign_in_policy:type_name -> quorate.cluster.v1.SignInPolicy
-	391, // 33: quorate.cluster.v1.State.sessions:type_name -> quorate.cluster.v1.State.SessionsEntry
-	81,  // 34: quorate.cluster.v1.State.console_key:type_name -> quorate.cluster.v1.ConsoleKey
-	372, // 35: quorate.cluster.v1.State.console_certificate:type_name -> quorate.cluster.v1.ConsoleCertificate
-	375, // 36: quorate.cluster.v1.State.signing_request:type_name -> quorate.cluster.v1.SigningRequest
-	369, // 37: quorate.cluster.v1.State.server_settings:type_name -> quorate.cluster.v1.ServerSettings
-	370, // 38: quorate.cluster.v1.State.ups:type_name -> quorate.cluster.v1.Ups
-	392, // 39: quorate.cluster.v1.State.estate_sources:type_name -> quorate.cluster.v1.State.EstateSourcesEntry
-	313, // 40: quorate.cluster.v1.State.estate_import:type_name -> quorate.cluster.v1.EstateImport
-	79,  // 41: quorate.cluster.v1.State.submissions:type_name -> quorate.cluster.v1.Submission
-	110, // 42: quorate.cluster.v1.State.acknowledgements:type_name -> quorate.cluster.v1.Acknowledgement
-	393, // 43: quorate.cluster.v1.State.announced_problems:type_name -> quorate.cluster.v1.State.AnnouncedProblemsEntry
+	59,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
+	377, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
+	138, // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
+	378, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
+	379, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
+	380, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
+	185, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
+	182, // 7: quorate.cluster.v1.State.record:type_name -> quorate.cluster.v1.RecordSettings
+	186, // 8: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
+	381, // 9: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
+	382, // 10: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
+	383, // 11: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
+	56,  // 12: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
+	384, // 13: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
+	385, // 14: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
+	386, // 15: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
+	51,  // 16: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
+	52,  // 17: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
+	387, // 18: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
+	388, // 19: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
+	47,  // 20: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
+	44,  // 21: quorate.cluster.v1.State.backup_reporting:type_name -> quorate.cluster.v1.BackupReporting
+	389, // 22: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
+	28,  // 23: quorate.cluster.v1.State.claims:type_name -> quorate.cluster.v1.Task
+	28,  // 24: quorate.cluster.v1.State.ended_tasks:type_name -> quorate.cluster.v1.Task
+	30,  // 25: quorate.cluster.v1.State.leftovers:type_name -> quorate.cluster.v1.Leftover
+	348, // 26: quorate.cluster.v1.State.directories:type_name -> quorate.cluster.v1.KnownDirectory
+	390, // 27: quorate.cluster.v1.State.accounts:type_name -> quorate.cluster.v1.State.AccountsEntry
+	391, // 28: quorate.cluster.v1.State.user_directories:type_name -> quorate.cluster.v1.State.UserDirectoriesEntry
+	365, // 29: quorate.cluster.v1.State.quotas:type_name -> quorate.cluster.v1.Quota
+	367, // 30: quorate.cluster.v1.State.quota_reservations:type_name -> quorate.cluster.v1.QuotaReservation
+	426, // 31: quorate.cluster.v1.State.network_plan:type_name -> quorate.netplan.v1.NetworkPlan
+	74,  // 32: quorate.cluster.v1.State.sign_in_policy:type_name -> quorate.cluster.v1.SignInPolicy
+	392, // 33: quorate.cluster.v1.State.sessions:type_name -> quorate.cluster.v1.State.SessionsEntry
+	82,  // 34: quorate.cluster.v1.State.console_key:type_name -> quorate.cluster.v1.ConsoleKey
+	373, // 35: quorate.cluster.v1.State.console_certificate:type_name -> quorate.cluster.v1.ConsoleCertificate
+	376, // 36: quorate.cluster.v1.State.signing_request:type_name -> quorate.cluster.v1.SigningRequest
+	370, // 37: quorate.cluster.v1.State.server_settings:type_name -> quorate.cluster.v1.ServerSettings
+	371, // 38: quorate.cluster.v1.State.ups:type_name -> quorate.cluster.v1.Ups
+	393, // 39: quorate.cluster.v1.State.estate_sources:type_name -> quorate.cluster.v1.State.EstateSourcesEntry
+	314, // 40: quorate.cluster.v1.State.estate_import:type_name -> quorate.cluster.v1.EstateImport
+	80,  // 41: quorate.cluster.v1.State.submissions:type_name -> quorate.cluster.v1.Submission
+	111, // 42: quorate.cluster.v1.State.acknowledgements:type_name -> quorate.cluster.v1.Acknowledgement
+	394, // 43: quorate.cluster.v1.State.announced_problems:type_name -> quorate.cluster.v1.State.AnnouncedProblemsEntry
 	0,   // 44: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
-	425, // 45: quorate.cluster.v1.Task.coded_detail:type_name -> quorate.Message
+	427, // 45: quorate.cluster.v1.Task.coded_detail:type_name -> quorate.Message
 	1,   // 46: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
-	425, // 47: quorate.cluster.v1.Task.coded_reason:type_name -> quorate.Message
-	27,  // 48: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
-	32,  // 49: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
-	33,  // 50: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	31,  // 51: quorate.cluster.v1.NotifyTarget.outcome:type_name -> quorate.cluster.v1.NotifyOutcome
-	37,  // 52: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
-	34,  // 53: quorate.cluster.v1.NotifyProgress.incidents:type_name -> quorate.cluster.v1.Incident
-	36,  // 54: quorate.cluster.v1.NotifyProgress.outbox:type_name -> quorate.cluster.v1.IncidentMessage
-	184, // 55: quorate.cluster.v1.Incident.first:type_name -> quorate.cluster.v1.Event
-	35,  // 56: quorate.cluster.v1.Incident.faults:type_name -> quorate.cluster.v1.IncidentFault
-	184, // 57: quorate.cluster.v1.Incident.events:type_name -> quorate.cluster.v1.Event
-	184, // 58: quorate.cluster.v1.IncidentMessage.event:type_name -> quorate.cluster.v1.Event
-	184, // 59: quorate.cluster.v1.IncidentMessage.events:type_name -> quorate.cluster.v1.Event
-	184, // 60: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
-	39,  // 61: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
-	44,  // 62: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
-	394, // 63: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
-	41,  // 64: quorate.cluster.v1.BackupSchedule.verification:type_name -> quorate.cluster.v1.BackupVerification
-	425, // 65: quorate.cluster.v1.BackupCheck.coded_fault:type_name -> quorate.Message
-	46,  // 66: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
-	47,  // 67: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
-	395, // 68: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
-	396, // 69: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
-	397, // 70: quorate.cluster.v1.Backups.coded_failed:type_name -> quorate.cluster.v1.Backups.CodedFailedEntry
-	398, // 71: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
-	425, // 72: quorate.cluster.v1.BackupJob.coded_reason:type_name -> quorate.Message
+	427, // 47: quorate.cluster.v1.Task.coded_reason:type_name -> quorate.Message
+	28,  // 48: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
+	33,  // 49: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
+	34,  // 50: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	32,  // 51: quorate.cluster.v1.NotifyTarget.outcome:type_name -> quorate.cluster.v1.NotifyOutcome
+	38,  // 52: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
+	35,  // 53: quorate.cluster.v1.NotifyProgress.incidents:type_name -> quorate.cluster.v1.Incident
+	37,  // 54: quorate.cluster.v1.NotifyProgress.outbox:type_name -> quorate.cluster.v1.IncidentMessage
+	185, // 55: quorate.cluster.v1.Incident.first:type_name -> quorate.cluster.v1.Event
+	36,  // 56: quorate.cluster.v1.Incident.faults:type_name -> quorate.cluster.v1.IncidentFault
+	185, // 57: quorate.cluster.v1.Incident.events:type_name -> quorate.cluster.v1.Event
+	185, // 58: quorate.cluster.v1.IncidentMessage.event:type_name -> quorate.cluster.v1.Event
+	185, // 59: quorate.cluster.v1.IncidentMessage.events:type_name -> quorate.cluster.v1.Event
+	185, // 60: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
+	40,  // 61: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
+	45,  // 62: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
+	395, // 63: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
+	42,  // 64: quorate.cluster.v1.BackupSchedule.verification:type_name -> quorate.cluster.v1.BackupVerification
+	427, // 65: quorate.cluster.v1.BackupCheck.coded_fault:type_name -> quorate.Message
+	47,  // 66: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
+	48,  // 67: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
+	396, // 68: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
+	397, // 69: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
+	398, // 70: quorate.cluster.v1.Backups.coded_failed:type_name -> quorate.cluster.v1.Backups.CodedFailedEntry
+	399, // 71: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
+	427, // 72: quorate.cluster.v1.BackupJob.coded_reason:type_name -> quorate.Message
 	2,   // 73: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
-	48,  // 74: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
-	425, // 75: quorate.cluster.v1.BackupAttempt.coded_interrupted:type_name -> quorate.Message
-	425, // 76: quorate.cluster.v1.Peer.coded_silent:type_name -> quorate.Message
-	49,  // 77: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
+	49,  // 74: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
+	427, // 75: quorate.cluster.v1.BackupAttempt.coded_interrupted:type_name -> quorate.Message
+	427, // 76: quorate.cluster.v1.Peer.coded_silent:type_name -> quorate.Message
+	50,  // 77: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
 	3,   // 78: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
-	48,  // 79: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
-	425, // 80: quorate.cluster.v1.Replica.coded_fault:type_name -> quorate.Message
-	106, // 81: quorate.cluster.v1.Replica.check:type_name -> quorate.cluster.v1.ReplicaCheck
+	49,  // 79: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
+	427, // 80: quorate.cluster.v1.Replica.coded_fault:type_name -> quorate.Message
+	107, // 81: quorate.cluster.v1.Replica.check:type_name -> quorate.cluster.v1.ReplicaCheck
 	3,   // 82: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
-	425, // 83: quorate.cluster.v1.FailoverRecord.coded_reason:type_name -> quorate.Message
-	54,  // 84: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
-	56,  // 85: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
-	54,  // 86: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
-	57,  // 87: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
-	12,  // 88: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
-	54,  // 89: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
-	54,  // 90: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
-	54,  // 91: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
-	54,  // 92: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
-	115, // 93: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
-	114, // 94: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
-	98,  // 95: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
-	99,  // 96: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
-	95,  // 97: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
-	87,  // 98: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
-	59,  // 99: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
-	164, // 100: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
-	60,  // 101: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
-	86,  // 102: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
+	427, // 83: quorate.cluster.v1.FailoverRecord.coded_reason:type_name -> quorate.Message
+	55,  // 84: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
+	57,  // 85: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
+	55,  // 86: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
+	58,  // 87: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
+	13,  // 88: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
+	55,  // 89: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
+	55,  // 90: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
+	55,  // 91: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
+	55,  // 92: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
+	116, // 93: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
+	115, // 94: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
+	99,  // 95: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
+	100, // 96: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
+	96,  // 97: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
+	88,  // 98: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
+	60,  // 99: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
+	165, // 100: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
+	61,  // 101: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
+	87,  // 102: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
 	4,   // 103: quorate.cluster.v1.Grant.role:type_name -> quorate.cluster.v1.UserRole
-	63,  // 104: quorate.cluster.v1.Account.second_factor:type_name -> quorate.cluster.v1.SecondFactor
-	61,  // 105: quorate.cluster.v1.Account.grants:type_name -> quorate.cluster.v1.Grant
-	65,  // 106: quorate.cluster.v1.UserDirectory.ldap:type_name -> quorate.cluster.v1.LdapSettings
-	66,  // 107: quorate.cluster.v1.UserDirectory.oidc:type_name -> quorate.cluster.v1.OidcSettings
-	67,  // 108: quorate.cluster.v1.UserDirectory.groups:type_name -> quorate.cluster.v1.DirectoryGroup
-	61,  // 109: quorate.cluster.v1.DirectoryGroup.grants:type_name -> quorate.cluster.v1.Grant
-	62,  // 110: quorate.cluster.v1.AccountAdd.account:type_name -> quorate.cluster.v1.Account
-	61,  // 111: quorate.cluster.v1.AccountSet.grants:type_name -> quorate.cluster.v1.Grant
-	63,  // 112: quorate.cluster.v1.AccountSet.second_factor:type_name -> quorate.cluster.v1.SecondFactor
-	62,  // 113: quorate.cluster.v1.AccountSignIn.account:type_name -> quorate.cluster.v1.Account
+	64,  // 104: quorate.cluster.v1.Account.second_factor:type_name -> quorate.cluster.v1.SecondFactor
+	62,  // 105: quorate.cluster.v1.Account.grants:type_name -> quorate.cluster.v1.Grant
+	66,  // 106: quorate.cluster.v1.UserDirectory.ldap:type_name -> quorate.cluster.v1.LdapSettings
+	67,  // 107: quorate.cluster.v1.UserDirectory.oidc:type_name -> quorate.cluster.v1.OidcSettings
+	68,  // 108: quorate.cluster.v1.UserDirectory.groups:type_name -> quorate.cluster.v1.DirectoryGroup
+	62,  // 109: quorate.cluster.v1.DirectoryGroup.grants:type_name -> quorate.cluster.v1.Grant
+	63,  // 110: quorate.cluster.v1.AccountAdd.account:type_name -> quorate.cluster.v1.Account
+	62,  // 111: quorate.cluster.v1.AccountSet.grants:type_name -> quorate.cluster.v1.Grant
+	64,  // 112: quorate.cluster.v1.AccountSet.second_factor:type_name -> quorate.cluster.v1.SecondFactor
+	63,  // 113: quorate.cluster.v1.AccountSignIn.account:type_name -> quorate.cluster.v1.Account
 	4,   // 114: quorate.cluster.v1.SignInPolicy.second_factor_from:type_name -> quorate.cluster.v1.UserRole
-	73,  // 115: quorate.cluster.v1.SignInPolicySet.policy:type_name -> quorate.cluster.v1.SignInPolicy
-	75,  // 116: quorate.cluster.v1.UserSessions.open:type_name -> quorate.cluster.v1.Session
-	75,  // 117: quorate.cluster.v1.SessionsSeen.sessions:type_name -> quorate.cluster.v1.Session
-	80,  // 118: quorate.cluster.v1.Submission.results:type_name -> quorate.cluster.v1.SubmissionResult
-	425, // 119: quorate.cluster.v1.AccountRecheck.coded_reason:type_name -> quorate.Message
-	64,  // 120: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
-	67,  // 121: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
+	74,  // 115: quorate.cluster.v1.SignInPolicySet.policy:type_name -> quorate.cluster.v1.SignInPolicy
+	76,  // 116: quorate.cluster.v1.UserSessions.open:type_name -> quorate.cluster.v1.Session
+	76,  // 117: quorate.cluster.v1.SessionsSeen.sessions:type_name -> quorate.cluster.v1.Session
+	81,  // 118: quorate.cluster.v1.Submission.results:type_name -> quorate.cluster.v1.SubmissionResult
+	427, // 119: quorate.cluster.v1.AccountRecheck.coded_reason:type_name -> quorate.Message
+	65,  // 120: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
+	68,  // 121: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
 	4,   // 122: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
-	61,  // 123: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
+	62,  // 123: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
 	5,   // 124: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
-	425, // 125: quorate.cluster.v1.Update.coded_why:type_name -> quorate.Message
+	427, // 125: quorate.cluster.v1.Update.coded_why:type_name -> quorate.Message
 	11,  // 126: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
-	94,  // 127: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
-	88,  // 128: quorate.cluster.v1.Update.network:type_name -> quorate.cluster.v1.NetworkChange
-	90,  // 129: quorate.cluster.v1.Update.image:type_name -> quorate.cluster.v1.ImageChange
-	424, // 130: quorate.cluster.v1.NetworkChange.plan:type_name -> quorate.netplan.v1.NetworkPlan
-	425, // 131: quorate.cluster.v1.NetworkChange.coded_failure:type_name -> quorate.Message
-	89,  // 132: quorate.cluster.v1.ImageChange.target:type_name -> quorate.cluster.v1.NodeImage
-	92,  // 133: quorate.cluster.v1.ImageTrial.baseline:type_name -> quorate.cluster.v1.Baseline
-	425, // 134: quorate.cluster.v1.ImageTrial.coded_lacks:type_name -> quorate.Message
-	128, // 135: quorate.cluster.v1.Baseline.paths:type_name -> quorate.cluster.v1.SanPath
-	399, // 136: quorate.cluster.v1.Baseline.links:type_name -> quorate.cluster.v1.Baseline.LinksEntry
-	93,  // 137: quorate.cluster.v1.Baseline.vlans:type_name -> quorate.cluster.v1.BridgeVlans
-	400, // 138: quorate.cluster.v1.Baseline.kernel_paths:type_name -> quorate.cluster.v1.Baseline.KernelPathsEntry
+	95,  // 127: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
+	89,  // 128: quorate.cluster.v1.Update.network:type_name -> quorate.cluster.v1.NetworkChange
+	91,  // 129: quorate.cluster.v1.Update.image:type_name -> quorate.cluster.v1.ImageChange
+	426, // 130: quorate.cluster.v1.NetworkChange.plan:type_name -> quorate.netplan.v1.NetworkPlan
+	427, // 131: quorate.cluster.v1.NetworkChange.coded_failure:type_name -> quorate.Message
+	90,  // 132: quorate.cluster.v1.ImageChange.target:type_name -> quorate.cluster.v1.NodeImage
+	93,  // 133: quorate.cluster.v1.ImageTrial.baseline:type_name -> quorate.cluster.v1.Baseline
+	427, // 134: quorate.cluster.v1.ImageTrial.coded_lacks:type_name -> quorate.Message
+	129, // 135: quorate.cluster.v1.Baseline.paths:type_name -> quorate.cluster.v1.SanPath
+	400, // 136: quorate.cluster.v1.Baseline.links:type_name -> quorate.cluster.v1.Baseline.LinksEntry
+	94,  // 137: quorate.cluster.v1.Baseline.vlans:type_name -> quorate.cluster.v1.BridgeVlans
+	401, // 138: quorate.cluster.v1.Baseline.kernel_paths:type_name -> quorate.cluster.v1.Baseline.KernelPathsEntry
 	6,   // 139: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
 	7,   // 140: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
-	96,  // 141: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
-	97,  // 142: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
+	97,  // 141: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
+	98,  // 142: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
 	8,   // 143: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
-	101, // 144: quorate.cluster.v1.NodeChecks.found:type_name -> quorate.cluster.v1.NodeFindings
-	401, // 145: quorate.cluster.v1.NodeFindings.files:type_name -> quorate.cluster.v1.NodeFindings.FilesEntry
-	402, // 146: quorate.cluster.v1.NodeFindings.cpu_models:type_name -> quorate.cluster.v1.NodeFindings.CpuModelsEntry
-	103, // 147: quorate.cluster.v1.NodeFindings.targets:type_name -> quorate.cluster.v1.TargetCheck
-	104, // 148: quorate.cluster.v1.NodeFindings.certificates:type_name -> quorate.cluster.v1.CertificateCheck
-	102, // 149: quorate.cluster.v1.NodeFindings.hardware:type_name -> quorate.cluster.v1.HardwareFinding
-	371, // 150: quorate.cluster.v1.NodeFindings.ups:type_name -> quorate.cluster.v1.UpsCheck
-	425, // 151: quorate.cluster.v1.TargetCheck.coded_fault:type_name -> quorate.Message
-	403, // 152: quorate.cluster.v1.TargetCheck.lost_points:type_name -> quorate.cluster.v1.TargetCheck.LostPointsEntry
-	425, // 153: quorate.cluster.v1.MachineCheck.coded_fault:type_name -> quorate.Message
-	425, // 154: quorate.cluster.v1.ReplicaCheck.coded_fault:type_name -> quorate.Message
-	101, // 155: quorate.cluster.v1.ChecksReport.found:type_name -> quorate.cluster.v1.NodeFindings
-	404, // 156: quorate.cluster.v1.ChecksReport.machines:type_name -> quorate.cluster.v1.ChecksReport.MachinesEntry
-	405, // 157: quorate.cluster.v1.ReplicaChecks.machines:type_name -> quorate.cluster.v1.ReplicaChecks.MachinesEntry
-	113, // 158: quorate.cluster.v1.ProblemsAnnounce.found:type_name -> quorate.cluster.v1.LastingProblem
-	425, // 159: quorate.cluster.v1.LastingProblem.coded_text:type_name -> quorate.Message
-	116, // 160: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
+	102, // 144: quorate.cluster.v1.NodeChecks.found:type_name -> quorate.cluster.v1.NodeFindings
+	402, // 145: quorate.cluster.v1.NodeFindings.files:type_name -> quorate.cluster.v1.NodeFindings.FilesEntry
+	403, // 146: quorate.cluster.v1.NodeFindings.cpu_models:type_name -> quorate.cluster.v1.NodeFindings.CpuModelsEntry
+	104, // 147: quorate.cluster.v1.NodeFindings.targets:type_name -> quorate.cluster.v1.TargetCheck
+	105, // 148: quorate.cluster.v1.NodeFindings.certificates:type_name -> quorate.cluster.v1.CertificateCheck
+	103, // 149: quorate.cluster.v1.NodeFindings.hardware:type_name -> quorate.cluster.v1.HardwareFinding
+	372, // 150: quorate.cluster.v1.NodeFindings.ups:type_name -> quorate.cluster.v1.UpsCheck
+	427, // 151: quorate.cluster.v1.TargetCheck.coded_fault:type_name -> quorate.Message
+	404, // 152: quorate.cluster.v1.TargetCheck.lost_points:type_name -> quorate.cluster.v1.TargetCheck.LostPointsEntry
+	427, // 153: quorate.cluster.v1.MachineCheck.coded_fault:type_name -> quorate.Message
+	427, // 154: quorate.cluster.v1.ReplicaCheck.coded_fault:type_name -> quorate.Message
+	102, // 155: quorate.cluster.v1.ChecksReport.found:type_name -> quorate.cluster.v1.NodeFindings
+	405, // 156: quorate.cluster.v1.ChecksReport.machines:type_name -> quorate.cluster.v1.ChecksReport.MachinesEntry
+	406, // 157: quorate.cluster.v1.ReplicaChecks.machines:type_name -> quorate.cluster.v1.ReplicaChecks.MachinesEntry
+	114, // 158: quorate.cluster.v1.ProblemsAnnounce.found:type_name -> quorate.cluster.v1.LastingProblem
+	427, // 159: quorate.cluster.v1.LastingProblem.coded_text:type_name -> quorate.Message
+	117, // 160: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
 	9,   // 161: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
-	406, // 162: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
-	125, // 163: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	407, // 162: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
+	126, // 163: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
 	10,  // 164: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
-	136, // 165: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
-	126, // 166: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
-	124, // 167: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
-	121, // 168: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
-	123, // 169: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
-	120, // 170: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
-	100, // 171: quorate.cluster.v1.Node.checks:type_name -> quorate.cluster.v1.NodeChecks
-	91,  // 172: quorate.cluster.v1.Node.image_trial:type_name -> quorate.cluster.v1.ImageTrial
-	407, // 173: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
-	11,  // 174: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	425, // 175: quorate.cluster.v1.Drain.coded_waits:type_name -> quorate.Message
-	408, // 176: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	425, // 177: quorate.cluster.v1.Setback.coded_why:type_name -> quorate.Message
-	409, // 178: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
-	134, // 179: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
-	132, // 180: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
-	131, // 181: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
-	130, // 182: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
-	129, // 183: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
-	128, // 184: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
-	127, // 185: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
-	89,  // 186: quorate.cluster.v1.NodeFacts.image:type_name -> quorate.cluster.v1.NodeImage
-	89,  // 187: quorate.cluster.v1.NodeFacts.previous_image:type_name -> quorate.cluster.v1.NodeImage
-	133, // 188: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
-	410, // 189: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
-	12,  // 190: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
-	425, // 191: quorate.cluster.v1.Fence.coded_reason:type_name -> quorate.Message
-	135, // 192: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
-	13,  // 193: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
-	425, // 194: quorate.cluster.v1.Quorum.coded_why:type_name -> quorate.Message
-	14,  // 195: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
-	411, // 196: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
-	139, // 197: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
-	412, // 198: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
-	142, // 199: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
-	141, // 200: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
-	425, // 201: quorate.cluster.v1.VolumeStatus.coded_reason:type_name -> quorate.Message
-	145, // 202: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
-	144, // 203: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
-	15,  // 204: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
-	178, // 205: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
-	180, // 206: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
-	176, // 207: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
-	177, // 208: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
-	157, // 209: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
-	170, // 210: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
-	425, // 211: quorate.cluster.v1.Group.coded_not_saved:type_name -> quorate.Message
-	155, // 212: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	154, // 213: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
-	150, // 214: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
-	45,  // 215: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
-	148, // 216: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
-	149, // 217: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
-	179, // 218: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
-	171, // 219: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	361, // 220: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	158, // 221: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
-	162, // 222: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
-	105, // 223: quorate.cluster.v1.Group.check:type_name -> quorate.cluster.v1.MachineCheck
-	17,  // 224: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
-	18,  // 225: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
-	18,  // 226: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
-	18,  // 227: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
-	425, // 228: quorate.cluster.v1.GuestHealth.coded_detail:type_name -> quorate.Message
-	18,  // 229: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
-	17,  // 230: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	413, // 231: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
-	151, // 232: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
-	152, // 233: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
-	425, // 234: quorate.cluster.v1.ResourceStatus.coded_detail:type_name -> quorate.Message
-	425, // 235: quorate.cluster.v1.ResourceStatus.coded_fault:type_name -> quorate.Message
-	425, // 236: quorate.cluster.v1.ResourceStatus.coded_unstopped:type_name -> quorate.Message
-	19,  // 237: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
-	20,  // 238: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
-	147, // 239: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
-	21,  // 240: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
-	0,   // 241: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
-	0,   // 242: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
-	0,   // 243: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
-	162, // 244: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
-	22,  // 245: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	414, // 246: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
-	415, // 247: quorate.cluster.v1.Shutdown.epochs:type_name -> quorate.cluster.v1.Shutdown.EpochsEntry
-	22,  // 248: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	425, // 249: quorate.cluster.v1.SavedState.coded_fault:type_name -> quorate.Message
-	175, // 250: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
-	172, // 251: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
-	173, // 252: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	308, // 253: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
-	174, // 254: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
-	425, // 255: quorate.cluster.v1.Checkpoints.coded_failed_why:type_name -> quorate.Message
-	425, // 256: quorate.cluster.v1.Checkpoints.coded_fault:type_name -> quorate.Message
-	323, // 257: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
-	170, // 258: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
-	23,  // 259: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
-	425, // 260: quorate.cluster.v1.StorageMove.coded_reason:type_name -> quorate.Message
-	16,  // 261: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
-	425, // 262: quorate.cluster.v1.GroupStatus.coded_detail:type_name -> quorate.Message
-	177, // 263: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
-	153, // 264: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
-	179, // 265: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
-	179, // 266: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
-	24,  // 267: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
-	177, // 268: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
-	116, // 269: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
-	182, // 270: quorate.cluster.v1.RecordSettings.syslog:type_name -> quorate.cluster.v1.Syslog
-	425, // 271: quorate.cluster.v1.Event.coded_text:type_name -> quorate.Message
-	186, // 272: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
-	25,  // 273: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
-	425, // 274: quorate.cluster.v1.Result.coded_message:type_name -> quorate.Message
-	236, // 275: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
-	240, // 276: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
-	241, // 277: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
-	246, // 278: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
-	247, // 279: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
-	237, // 280: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
-	248, // 281: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
-	253, // 282: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
-	254, // 283: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
-	250, // 284: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
-	251, // 285: quorate.cluster.v1.Command.portal_remove:type_name -> quorate.cluster.v1.PortalRemove
-	252, // 286: quorate.cluster.v1.Command.disk_remove:type_name -> quorate.cluster.v1.DiskRemove
-	256, // 287: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
-	257, // 288: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
-	258, // 289: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
-	259, // 290: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
-	239, // 291: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
-	268, // 292: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
-	289, // 293: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
-	290, // 294: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
-	291, // 295: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
-	292, // 296: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
-	328, // 297: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
-	336, // 298: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
-	337, // 299: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
-	338, // 300: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
-	339, // 301: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
-	255, // 302: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
-	238, // 303: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
-	340, // 304: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
-	342, // 305: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
-	343, // 306: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
-	344, // 307: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
-	235, // 308: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
-	249, // 309: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
-	260, // 310: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
-	261, // 311: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
-	267, // 312: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
-	262, // 313: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
-	263, // 314: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
-	264, // 315: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
-	329, // 316: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
-	330, // 317: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
-	331, // 318: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
-	332, // 319: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
-	333, // 320: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
-	334, // 321: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
-	335, // 322: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
-	265, // 323: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
-	293, // 324: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
-	294, // 325: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
-	295, // 326: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
-	296, // 327: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
-	297, // 328: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
-	327, // 329: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
-	326, // 330: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
-	215, // 331: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
-	216, // 332: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
-	218, // 333: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
-	219, // 334: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
-	217, // 335: quorate.cluster.v1.Command.peer_move:type_name -> quorate.cluster.v1.PeerMove
-	220, // 336: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
-	221, // 337: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
-	222, // 338: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
-	223, // 339: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
-	224, // 340: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
-	225, // 341: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
-	226, // 342: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
-	227, // 343: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
-	228, // 344: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
-	229, // 345: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
-	298, // 346: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
-	299, // 347: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
-	301, // 348: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
-	300, // 349: quorate.cluster.v1.Command.checkpoint_rename:type_name -> quorate.cluster.v1.CheckpointRename
-	302, // 350: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
-	303, // 351: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
-	306, // 352: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
-	307, // 353: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
-	325, // 354: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
-	324, // 355: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
-	211, // 356: quorate.cluster.v1.Command.backup_checked:type_name -> quorate.cluster.v1.BackupChecked
-	212, // 357: quorate.cluster.v1.Command.backup_reporting_set:type_name -> quorate.cluster.v1.BackupReportingSet
-	213, // 358: quorate.cluster.v1.Command.backup_report:type_name -> quorate.cluster.v1.BackupReport
-	345, // 359: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
-	349, // 360: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
-	350, // 361: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
-	351, // 362: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
-	352, // 363: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
-	353, // 364: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
-	354, // 365: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
-	355, // 366: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
-	356, // 367: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
-	357, // 368: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
-	358, // 369: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
-	359, // 370: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
-	269, // 371: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
-	274, // 372: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
-	275, // 373: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
-	276, // 374: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
-	288, // 375: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
-	277, // 376: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
-	278, // 377: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
-	279, // 378: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
-	280, // 379: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
-	281, // 380: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
-	282, // 381: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
-	283, // 382: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
-	284, // 383: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
-	287, // 384: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
-	242, // 385: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
-	243, // 386: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
-	245, // 387: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
-	244, // 388: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
-	270, // 389: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
-	271, // 390: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
-	272, // 391: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
-	273, // 392: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
-	230, // 393: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
-	231, // 394: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
-	232, // 395: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
-	233, // 396: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
-	234, // 397: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
-	196, // 398: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
-	197, // 399: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
-	198, // 400: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
-	199, // 401: quorate.cluster.v1.Command.notify_set:type_name -> quorate.cluster.v1.NotifySet
-	200, // 402: quorate.cluster.v1.Command.notify_tried:type_name -> quorate.cluster.v1.NotifyTried
-	201, // 403: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
-	202, // 404: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
-	203, // 405: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
-	204, // 406: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
-	205, // 407: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
-	206, // 408: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
-	207, // 409: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
-	208, // 410: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
-	209, // 411: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
-	214, // 412: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
-	210, // 413: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
-	348, // 414: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
-	360, // 415: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
-	68,  // 416: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
-	69,  // 417: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
-	70,  // 418: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
-	71,  // 419: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
-	82,  // 420: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
-	83,  // 421: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
-	84,  // 422: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
-	85,  // 423: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
-	74,  // 424: quorate.cluster.v1.Command.sign_in_policy_set:type_name -> quorate.cluster.v1.SignInPolicySet
-	77,  // 425: quorate.cluster.v1.Command.sessions_seen:type_name -> quorate.cluster.v1.SessionsSeen
-	286, // 426: quorate.cluster.v1.Command.network_plan_set:type_name -> quorate.cluster.v1.NetworkPlanSet
-	285, // 427: quorate.cluster.v1.Command.update_proved:type_name -> quorate.cluster.v1.UpdateProved
-	78,  // 428: quorate.cluster.v1.Command.access_end:type_name -> quorate.cluster.v1.AccessEnd
-	72,  // 429: quorate.cluster.v1.Command.account_wrong_codes:type_name -> quorate.cluster.v1.AccountWrongCodes
-	81,  // 430: quorate.cluster.v1.Command.console_key_set:type_name -> quorate.cluster.v1.ConsoleKey
-	374, // 431: quorate.cluster.v1.Command.console_certificate_set:type_name -> quorate.cluster.v1.ConsoleCertificateSet
-	375, // 432: quorate.cluster.v1.Command.signing_request_set:type_name -> quorate.cluster.v1.SigningRequest
-	369, // 433: quorate.cluster.v1.Command.server_settings_set:type_name -> quorate.cluster.v1.ServerSettings
-	370, // 434: quorate.cluster.v1.Command.ups_set:type_name -> quorate.cluster.v1.Ups
-	316, // 435: quorate.cluster.v1.Command.estate_source_set:type_name -> quorate.cluster.v1.EstateSourceSet
-	317, // 436: quorate.cluster.v1.Command.estate_source_remove:type_name -> quorate.cluster.v1.EstateSourceRemove
-	318, // 437: quorate.cluster.v1.Command.estate_choose:type_name -> quorate.cluster.v1.EstateChoose
-	313, // 438: quorate.cluster.v1.Command.estate_begin:type_name -> quorate.cluster.v1.EstateImport
-	319, // 439: quorate.cluster.v1.Command.estate_step:type_name -> quorate.cluster.v1.EstateStep
-	320, // 440: quorate.cluster.v1.Command.estate_end:type_name -> quorate.cluster.v1.EstateEnd
-	79,  // 441: quorate.cluster.v1.Command.submission_begin:type_name -> quorate.cluster.v1.Submission
-	79,  // 442: quorate.cluster.v1.Command.submission_end:type_name -> quorate.cluster.v1.Submission
-	159, // 443: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
-	160, // 444: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
-	107, // 445: quorate.cluster.v1.Command.checks_report:type_name -> quorate.cluster.v1.ChecksReport
-	108, // 446: quorate.cluster.v1.Command.checks_age:type_name -> quorate.cluster.v1.ChecksAge
-	109, // 447: quorate.cluster.v1.Command.replica_checks:type_name -> quorate.cluster.v1.ReplicaChecks
-	110, // 448: quorate.cluster.v1.Command.acknowledge:type_name -> quorate.cluster.v1.Acknowledgement
-	111, // 449: quorate.cluster.v1.Command.acknowledgement_remove:type_name -> quorate.cluster.v1.AcknowledgementRemove
-	112, // 450: quorate.cluster.v1.Command.problems_announce:type_name -> quorate.cluster.v1.ProblemsAnnounce
-	364, // 451: quorate.cluster.v1.Command.quota_set:type_name -> quorate.cluster.v1.Quota
-	365, // 452: quorate.cluster.v1.Command.quota_remove:type_name -> quorate.cluster.v1.QuotaRemove
-	181, // 453: quorate.cluster.v1.Command.record_set:type_name -> quorate.cluster.v1.RecordSettings
-	183, // 454: quorate.cluster.v1.Command.syslog_remove:type_name -> quorate.cluster.v1.SyslogRemove
-	366, // 455: quorate.cluster.v1.Command.quota_reserve:type_name -> quorate.cluster.v1.QuotaReservation
-	367, // 456: quorate.cluster.v1.Command.quota_release:type_name -> quorate.cluster.v1.QuotaRelease
-	161, // 457: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
-	163, // 458: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
-	165, // 459: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
-	166, // 460: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
-	167, // 461: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
-	168, // 462: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
-	169, // 463: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
-	362, // 464: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
-	368, // 465: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
-	363, // 466: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
-	188, // 467: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
-	189, // 468: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
-	190, // 469: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
-	191, // 470: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
-	192, // 471: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
-	194, // 472: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
-	195, // 473: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
-	347, // 474: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
-	266, // 475: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
-	0,   // 476: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
-	425, // 477: quorate.cluster.v1.TaskBegin.coded_detail:type_name -> quorate.Message
-	425, // 478: quorate.cluster.v1.TaskEnd.coded_reason:type_name -> quorate.Message
-	193, // 479: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
-	30,  // 480: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
-	33,  // 481: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	30,  // 482: quorate.cluster.v1.NotifySet.target:type_name -> quorate.cluster.v1.NotifyTarget
-	38,  // 483: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	40,  // 484: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
-	48,  // 485: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	425, // 486: quorate.cluster.v1.BackupEnd.coded_reason:type_name -> quorate.Message
-	42,  // 487: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
-	43,  // 488: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
-	425, // 489: quorate.cluster.v1.BackupReport.coded_summary:type_name -> quorate.Message
-	48,  // 490: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	50,  // 491: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	49,  // 492: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	53,  // 493: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	425, // 494: quorate.cluster.v1.PeerHeard.coded_silent:type_name -> quorate.Message
-	53,  // 495: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	48,  // 496: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	425, // 497: quorate.cluster.v1.ReplicaReceive.coded_fault:type_name -> quorate.Message
-	425, // 498: quorate.cluster.v1.ReplicaLeave.coded_cancel:type_name -> quorate.Message
-	52,  // 499: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	86,  // 500: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	119, // 501: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	425, // 502: quorate.cluster.v1.NodeDown.coded_reason:type_name -> quorate.Message
-	135, // 503: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	120, // 504: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	425, // 505: quorate.cluster.v1.PowerCut.coded_reason:type_name -> quorate.Message
-	425, // 506: quorate.cluster.v1.PowerFailed.coded_why:type_name -> quorate.Message
-	126, // 507: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	125, // 508: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	138, // 509: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	139, // 510: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	13,  // 511: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	425, // 512: quorate.cluster.v1.QuorumSet.coded_why:type_name -> quorate.Message
-	425, // 513: quorate.cluster.v1.VolumeAssign.coded_reason:type_name -> quorate.Message
-	143, // 514: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	141, // 515: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
-	425, // 516: quorate.cluster.v1.VolumeMove.coded_reason:type_name -> quorate.Message
-	146, // 517: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	171, // 518: quorate.cluster.v1.GroupAdd.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	155, // 519: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	150, // 520: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	148, // 521: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	17,  // 522: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	425, // 523: quorate.cluster.v1.GroupAnswer.coded_why:type_name -> quorate.Message
-	156, // 524: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	98,  // 525: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	95,  // 526: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	87,  // 527: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 528: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 529: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	425, // 530: quorate.cluster.v1.UpdateEnd.coded_why:type_name -> quorate.Message
-	92,  // 531: quorate.cluster.v1.UpdateBegun.baseline:type_name -> quorate.cluster.v1.Baseline
-	425, // 532: quorate.cluster.v1.UpdateProved.coded_lacks:type_name -> quorate.Message
-	424, // 533: quorate.cluster.v1.NetworkPlanSet.plan:type_name -> quorate.netplan.v1.NetworkPlan
-	425, // 534: quorate.cluster.v1.UpdateRan.coded_fault:type_name -> quorate.Message
-	99,  // 535: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	15,  // 536: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	179, // 537: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	425, // 538: quorate.cluster.v1.GroupAssign.coded_reason:type_name -> quorate.Message
-	178, // 539: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	175, // 540: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	425, // 541: quorate.cluster.v1.GroupSaveEnd.coded_reason:type_name -> quorate.Message
-	304, // 542: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	305, // 543: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	173, // 544: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	170, // 545: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	425, // 546: quorate.cluster.v1.CheckpointsEnd.coded_fault:type_name -> quorate.Message
-	171, // 547: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	309, // 548: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
-	416, // 549: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
-	321, // 550: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
-	311, // 551: quorate.cluster.v1.EstateSource.access:type_name -> quorate.cluster.v1.EstateAccess
-	417, // 552: quorate.cluster.v1.EstateSource.networks:type_name -> quorate.cluster.v1.EstateSource.NetworksEntry
-	418, // 553: quorate.cluster.v1.EstateSource.choices:type_name -> quorate.cluster.v1.EstateSource.ChoicesEntry
-	314, // 554: quorate.cluster.v1.EstateImport.items:type_name -> quorate.cluster.v1.EstateItem
-	425, // 555: quorate.cluster.v1.EstateImport.coded_reason:type_name -> quorate.Message
-	419, // 556: quorate.cluster.v1.EstateImport.stored_networks:type_name -> quorate.cluster.v1.EstateImport.StoredNetworksEntry
-	312, // 557: quorate.cluster.v1.EstateItem.choice:type_name -> quorate.cluster.v1.EstateChoice
-	315, // 558: quorate.cluster.v1.EstateItem.networks:type_name -> quorate.cluster.v1.EstateNetwork
-	425, // 559: quorate.cluster.v1.EstateItem.coded_fault:type_name -> quorate.Message
-	312, // 560: quorate.cluster.v1.EstateItem.stored_choice:type_name -> quorate.cluster.v1.EstateChoice
-	311, // 561: quorate.cluster.v1.EstateSourceSet.access:type_name -> quorate.cluster.v1.EstateAccess
-	420, // 562: quorate.cluster.v1.EstateChoose.networks:type_name -> quorate.cluster.v1.EstateChoose.NetworksEntry
-	421, // 563: quorate.cluster.v1.EstateChoose.choices:type_name -> quorate.cluster.v1.EstateChoose.ChoicesEntry
-	425, // 564: quorate.cluster.v1.EstateStep.coded_fault:type_name -> quorate.Message
-	425, // 565: quorate.cluster.v1.EstateEnd.coded_reason:type_name -> quorate.Message
-	422, // 566: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
-	425, // 567: quorate.cluster.v1.FillProgress.coded_fault:type_name -> quorate.Message
-	323, // 568: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
-	425, // 569: quorate.cluster.v1.GroupMove.coded_reason:type_name -> quorate.Message
-	116, // 570: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	425, // 571: quorate.cluster.v1.MigrationStart.coded_balance:type_name -> quorate.Message
-	115, // 572: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	425, // 573: quorate.cluster.v1.StorageMoveFail.coded_reason:type_name -> quorate.Message
-	425, // 574: quorate.cluster.v1.MigrationEnd.coded_reason:type_name -> quorate.Message
-	425, // 575: quorate.cluster.v1.MigrationCancel.coded_reason:type_name -> quorate.Message
-	425, // 576: quorate.cluster.v1.Note.coded_text:type_name -> quorate.Message
-	9,   // 577: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	341, // 578: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	124, // 579: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	423, // 580: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	346, // 581: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 582: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	425, // 583: quorate.cluster.v1.DrainWaits.coded_why:type_name -> quorate.Message
-	425, // 584: quorate.cluster.v1.NodeHeld.coded_reason:type_name -> quorate.Message
-	361, // 585: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	19,  // 586: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
-	373, // 587: quorate.cluster.v1.ConsoleCertificate.acme:type_name -> quorate.cluster.v1.AcmeAccount
-	372, // 588: quorate.cluster.v1.ConsoleCertificateSet.certificate:type_name -> quorate.cluster.v1.ConsoleCertificate
-	119, // 589: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	138, // 590: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	140, // 591: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	146, // 592: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	117, // 593: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	118, // 594: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	156, // 595: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	30,  // 596: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	49,  // 597: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	52,  // 598: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	38,  // 599: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	40,  // 600: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	28,  // 601: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	62,  // 602: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
-	64,  // 603: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
-	76,  // 604: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
-	310, // 605: quorate.cluster.v1.State.EstateSourcesEntry.value:type_name -> quorate.cluster.v1.EstateSource
-	48,  // 606: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	425, // 607: quorate.cluster.v1.Backups.CodedFailedEntry.value:type_name -> quorate.Message
-	42,  // 608: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
-	105, // 609: quorate.cluster.v1.ChecksReport.MachinesEntry.value:type_name -> quorate.cluster.v1.MachineCheck
-	106, // 610: quorate.cluster.v1.ReplicaChecks.MachinesEntry.value:type_name -> quorate.cluster.v1.ReplicaCheck
-	122, // 611: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	122, // 612: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	143, // 613: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	312, // 614: quorate.cluster.v1.EstateSource.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
-	312, // 615: quorate.cluster.v1.EstateChoose.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
-	322, // 616: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
-	426, // 617: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	426, // 618: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	426, // 619: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	427, // 620: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	427, // 621: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	428, // 622: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	623, // [623:623] is the sub-list for method output_type
-	623, // [623:623] is the sub-list for method input_type
-	623, // [623:623] is the sub-list for extension type_name
-	617, // [617:623] is the sub-list for extension extendee
-	0,   // [0:617] is the sub-list for field type_name
+	137, // 165: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
+	127, // 166: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
+	125, // 167: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
+	122, // 168: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
+	124, // 169: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
+	121, // 170: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
+	101, // 171: quorate.cluster.v1.Node.checks:type_name -> quorate.cluster.v1.NodeChecks
+	92,  // 172: quorate.cluster.v1.Node.image_trial:type_name -> quorate.cluster.v1.ImageTrial
+	408, // 173: quorate.cluster.v1.Node.uplink_setbacks:type_name -> quorate.cluster.v1.Node.UplinkSetbacksEntry
+	409, // 174: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
+	11,  // 175: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
+	427, // 176: quorate.cluster.v1.Drain.coded_waits:type_name -> quorate.Message
+	410, // 177: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
+	427, // 178: quorate.cluster.v1.Setback.coded_why:type_name -> quorate.Message
+	411, // 179: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
+	135, // 180: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
+	133, // 181: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
+	132, // 182: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
+	131, // 183: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
+	130, // 184: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
+	129, // 185: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
+	128, // 186: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
+	90,  // 187: quorate.cluster.v1.NodeFacts.image:type_name -> quorate.cluster.v1.NodeImage
+	90,  // 188: quorate.cluster.v1.NodeFacts.previous_image:type_name -> quorate.cluster.v1.NodeImage
+	134, // 189: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
+	412, // 190: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
+	12,  // 191: quorate.cluster.v1.Bridge.uplink_state:type_name -> quorate.cluster.v1.UplinkState
+	13,  // 192: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
+	427, // 193: quorate.cluster.v1.Fence.coded_reason:type_name -> quorate.Message
+	136, // 194: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
+	14,  // 195: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
+	427, // 196: quorate.cluster.v1.Quorum.coded_why:type_name -> quorate.Message
+	15,  // 197: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
+	413, // 198: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
+	140, // 199: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
+	414, // 200: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
+	143, // 201: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
+	142, // 202: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
+	427, // 203: quorate.cluster.v1.VolumeStatus.coded_reason:type_name -> quorate.Message
+	146, // 204: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
+	145, // 205: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
+	16,  // 206: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
+	179, // 207: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
+	181, // 208: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
+	177, // 209: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
+	178, // 210: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
+	158, // 211: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
+	171, // 212: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
+	427, // 213: quorate.cluster.v1.Group.coded_not_saved:type_name -> quorate.Message
+	156, // 214: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	155, // 215: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
+	151, // 216: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
+	46,  // 217: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
+	149, // 218: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
+	150, // 219: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
+	180, // 220: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
+	172, // 221: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	362, // 222: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	159, // 223: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
+	163, // 224: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
+	106, // 225: quorate.cluster.v1.Group.check:type_name -> quorate.cluster.v1.MachineCheck
+	18,  // 226: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
+	19,  // 227: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
+	19,  // 228: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
+	19,  // 229: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
+	427, // 230: quorate.cluster.v1.GuestHealth.coded_detail:type_name -> quorate.Message
+	19,  // 231: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
+	18,  // 232: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	415, // 233: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
+	152, // 234: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
+	153, // 235: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
+	427, // 236: quorate.cluster.v1.ResourceStatus.coded_detail:type_name -> quorate.Message
+	427, // 237: quorate.cluster.v1.ResourceStatus.coded_fault:type_name -> quorate.Message
+	427, // 238: quorate.cluster.v1.ResourceStatus.coded_unstopped:type_name -> quorate.Message
+	20,  // 239: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
+	21,  // 240: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
+	148, // 241: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
+	22,  // 242: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
+	0,   // 243: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 244: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 245: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
+	163, // 246: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
+	23,  // 247: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	416, // 248: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
+	417, // 249: quorate.cluster.v1.Shutdown.epochs:type_name -> quorate.cluster.v1.Shutdown.EpochsEntry
+	23,  // 250: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	427, // 251: quorate.cluster.v1.SavedState.coded_fault:type_name -> quorate.Message
+	176, // 252: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
+	173, // 253: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
+	174, // 254: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	309, // 255: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
+	175, // 256: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
+	427, // 257: quorate.cluster.v1.Checkpoints.coded_failed_why:type_name -> quorate.Message
+	427, // 258: quorate.cluster.v1.Checkpoints.coded_fault:type_name -> quorate.Message
+	324, // 259: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
+	171, // 260: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
+	24,  // 261: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
+	427, // 262: quorate.cluster.v1.StorageMove.coded_reason:type_name -> quorate.Message
+	17,  // 263: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
+	427, // 264: quorate.cluster.v1.GroupStatus.coded_detail:type_name -> quorate.Message
+	178, // 265: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
+	154, // 266: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
+	180, // 267: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
+	180, // 268: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
+	25,  // 269: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
+	178, // 270: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
+	117, // 271: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
+	183, // 272: quorate.cluster.v1.RecordSettings.syslog:type_name -> quorate.cluster.v1.Syslog
+	427, // 273: quorate.cluster.v1.Event.coded_text:type_name -> quorate.Message
+	187, // 274: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
+	26,  // 275: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
+	427, // 276: quorate.cluster.v1.Result.coded_message:type_name -> quorate.Message
+	237, // 277: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
+	241, // 278: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
+	242, // 279: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
+	247, // 280: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
+	248, // 281: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
+	238, // 282: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
+	249, // 283: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
+	254, // 284: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
+	255, // 285: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
+	251, // 286: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
+	252, // 287: quorate.cluster.v1.Command.portal_remove:type_name -> quorate.cluster.v1.PortalRemove
+	253, // 288: quorate.cluster.v1.Command.disk_remove:type_name -> quorate.cluster.v1.DiskRemove
+	257, // 289: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
+	258, // 290: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
+	259, // 291: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
+	260, // 292: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
+	240, // 293: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
+	269, // 294: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
+	290, // 295: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
+	291, // 296: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
+	292, // 297: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
+	293, // 298: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
+	329, // 299: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
+	337, // 300: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
+	338, // 301: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
+	339, // 302: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
+	340, // 303: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
+	256, // 304: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
+	239, // 305: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
+	341, // 306: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
+	343, // 307: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
+	344, // 308: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
+	345, // 309: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
+	236, // 310: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
+	250, // 311: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
+	261, // 312: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
+	262, // 313: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
+	268, // 314: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
+	263, // 315: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
+	264, // 316: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
+	265, // 317: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
+	330, // 318: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
+	331, // 319: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
+	332, // 320: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
+	333, // 321: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
+	334, // 322: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
+	335, // 323: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
+	336, // 324: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
+	266, // 325: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
+	294, // 326: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
+	295, // 327: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
+	296, // 328: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
+	297, // 329: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
+	298, // 330: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
+	328, // 331: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
+	327, // 332: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
+	216, // 333: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
+	217, // 334: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
+	219, // 335: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
+	220, // 336: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
+	218, // 337: quorate.cluster.v1.Command.peer_move:type_name -> quorate.cluster.v1.PeerMove
+	221, // 338: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
+	222, // 339: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
+	223, // 340: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
+	224, // 341: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
+	225, // 342: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
+	226, // 343: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
+	227, // 344: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
+	228, // 345: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
+	229, // 346: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
+	230, // 347: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
+	299, // 348: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
+	300, // 349: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
+	302, // 350: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
+	301, // 351: quorate.cluster.v1.Command.checkpoint_rename:type_name -> quorate.cluster.v1.CheckpointRename
+	303, // 352: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
+	304, // 353: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
+	307, // 354: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
+	308, // 355: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
+	326, // 356: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
+	325, // 357: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
+	212, // 358: quorate.cluster.v1.Command.backup_checked:type_name -> quorate.cluster.v1.BackupChecked
+	213, // 359: quorate.cluster.v1.Command.backup_reporting_set:type_name -> quorate.cluster.v1.BackupReportingSet
+	214, // 360: quorate.cluster.v1.Command.backup_report:type_name -> quorate.cluster.v1.BackupReport
+	346, // 361: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
+	350, // 362: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
+	351, // 363: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
+	352, // 364: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
+	353, // 365: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
+	354, // 366: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
+	355, // 367: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
+	356, // 368: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
+	357, // 369: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
+	358, // 370: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
+	359, // 371: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
+	360, // 372: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
+	270, // 373: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
+	275, // 374: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
+	276, // 375: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
+	277, // 376: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
+	289, // 377: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
+	278, // 378: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
+	279, // 379: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
+	280, // 380: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
+	281, // 381: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
+	282, // 382: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
+	283, // 383: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
+	284, // 384: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
+	285, // 385: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
+	288, // 386: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
+	243, // 387: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
+	244, // 388: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
+	246, // 389: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
+	245, // 390: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
+	271, // 391: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
+	272, // 392: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
+	273, // 393: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
+	274, // 394: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
+	231, // 395: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
+	232, // 396: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
+	233, // 397: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
+	234, // 398: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
+	235, // 399: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
+	197, // 400: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
+	198, // 401: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
+	199, // 402: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
+	200, // 403: quorate.cluster.v1.Command.notify_set:type_name -> quorate.cluster.v1.NotifySet
+	201, // 404: quorate.cluster.v1.Command.notify_tried:type_name -> quorate.cluster.v1.NotifyTried
+	202, // 405: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
+	203, // 406: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
+	204, // 407: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
+	205, // 408: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
+	206, // 409: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
+	207, // 410: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
+	208, // 411: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
+	209, // 412: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
+	210, // 413: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
+	215, // 414: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
+	211, // 415: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
+	349, // 416: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
+	361, // 417: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
+	69,  // 418: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
+	70,  // 419: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
+	71,  // 420: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
+	72,  // 421: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
+	83,  // 422: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
+	84,  // 423: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
+	85,  // 424: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
+	86,  // 425: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
+	75,  // 426: quorate.cluster.v1.Command.sign_in_policy_set:type_name -> quorate.cluster.v1.SignInPolicySet
+	78,  // 427: quorate.cluster.v1.Command.sessions_seen:type_name -> quorate.cluster.v1.SessionsSeen
+	287, // 428: quorate.cluster.v1.Command.network_plan_set:type_name -> quorate.cluster.v1.NetworkPlanSet
+	286, // 429: quorate.cluster.v1.Command.update_proved:type_name -> quorate.cluster.v1.UpdateProved
+	79,  // 430: quorate.cluster.v1.Command.access_end:type_name -> quorate.cluster.v1.AccessEnd
+	73,  // 431: quorate.cluster.v1.Command.account_wrong_codes:type_name -> quorate.cluster.v1.AccountWrongCodes
+	82,  // 432: quorate.cluster.v1.Command.console_key_set:type_name -> quorate.cluster.v1.ConsoleKey
+	375, // 433: quorate.cluster.v1.Command.console_certificate_set:type_name -> quorate.cluster.v1.ConsoleCertificateSet
+	376, // 434: quorate.cluster.v1.Command.signing_request_set:type_name -> quorate.cluster.v1.SigningRequest
+	370, // 435: quorate.cluster.v1.Command.server_settings_set:type_name -> quorate.cluster.v1.ServerSettings
+	371, // 436: quorate.cluster.v1.Command.ups_set:type_name -> quorate.cluster.v1.Ups
+	317, // 437: quorate.cluster.v1.Command.estate_source_set:type_name -> quorate.cluster.v1.EstateSourceSet
+	318, // 438: quorate.cluster.v1.Command.estate_source_remove:type_name -> quorate.cluster.v1.EstateSourceRemove
+	319, // 439: quorate.cluster.v1.Command.estate_choose:type_name -> quorate.cluster.v1.EstateChoose
+	314, // 440: quorate.cluster.v1.Command.estate_begin:type_name -> quorate.cluster.v1.EstateImport
+	320, // 441: quorate.cluster.v1.Command.estate_step:type_name -> quorate.cluster.v1.EstateStep
+	321, // 442: quorate.cluster.v1.Command.estate_end:type_name -> quorate.cluster.v1.EstateEnd
+	80,  // 443: quorate.cluster.v1.Command.submission_begin:type_name -> quorate.cluster.v1.Submission
+	80,  // 444: quorate.cluster.v1.Command.submission_end:type_name -> quorate.cluster.v1.Submission
+	160, // 445: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
+	161, // 446: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
+	108, // 447: quorate.cluster.v1.Command.checks_report:type_name -> quorate.cluster.v1.ChecksReport
+	109, // 448: quorate.cluster.v1.Command.checks_age:type_name -> quorate.cluster.v1.ChecksAge
+	110, // 449: quorate.cluster.v1.Command.replica_checks:type_name -> quorate.cluster.v1.ReplicaChecks
+	111, // 450: quorate.cluster.v1.Command.acknowledge:type_name -> quorate.cluster.v1.Acknowledgement
+	112, // 451: quorate.cluster.v1.Command.acknowledgement_remove:type_name -> quorate.cluster.v1.AcknowledgementRemove
+	113, // 452: quorate.cluster.v1.Command.problems_announce:type_name -> quorate.cluster.v1.ProblemsAnnounce
+	365, // 453: quorate.cluster.v1.Command.quota_set:type_name -> quorate.cluster.v1.Quota
+	366, // 454: quorate.cluster.v1.Command.quota_remove:type_name -> quorate.cluster.v1.QuotaRemove
+	182, // 455: quorate.cluster.v1.Command.record_set:type_name -> quorate.cluster.v1.RecordSettings
+	184, // 456: quorate.cluster.v1.Command.syslog_remove:type_name -> quorate.cluster.v1.SyslogRemove
+	367, // 457: quorate.cluster.v1.Command.quota_reserve:type_name -> quorate.cluster.v1.QuotaReservation
+	368, // 458: quorate.cluster.v1.Command.quota_release:type_name -> quorate.cluster.v1.QuotaRelease
+	162, // 459: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
+	164, // 460: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
+	166, // 461: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
+	167, // 462: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
+	168, // 463: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
+	169, // 464: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
+	170, // 465: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
+	363, // 466: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
+	369, // 467: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
+	364, // 468: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
+	189, // 469: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
+	190, // 470: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
+	191, // 471: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
+	192, // 472: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
+	193, // 473: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
+	195, // 474: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
+	196, // 475: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
+	348, // 476: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
+	267, // 477: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
+	0,   // 478: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
+	427, // 479: quorate.cluster.v1.TaskBegin.coded_detail:type_name -> quorate.Message
+	427, // 480: quorate.cluster.v1.TaskEnd.coded_reason:type_name -> quorate.Message
+	194, // 481: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
+	31,  // 482: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
+	34,  // 483: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	31,  // 484: quorate.cluster.v1.NotifySet.target:type_name -> quorate.cluster.v1.NotifyTarget
+	39,  // 485: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
+	41,  // 486: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	49,  // 487: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
+	427, // 488: quorate.cluster.v1.BackupEnd.coded_reason:type_name -> quorate.Message
+	43,  // 489: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
+	44,  // 490: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
+	427, // 491: quorate.cluster.v1.BackupReport.coded_summary:type_name -> quorate.Message
+	49,  // 492: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	51,  // 493: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	50,  // 494: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	54,  // 495: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	427, // 496: quorate.cluster.v1.PeerHeard.coded_silent:type_name -> quorate.Message
+	54,  // 497: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	49,  // 498: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	427, // 499: quorate.cluster.v1.ReplicaReceive.coded_fault:type_name -> quorate.Message
+	427, // 500: quorate.cluster.v1.ReplicaLeave.coded_cancel:type_name -> quorate.Message
+	53,  // 501: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	87,  // 502: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	120, // 503: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	427, // 504: quorate.cluster.v1.NodeDown.coded_reason:type_name -> quorate.Message
+	136, // 505: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	121, // 506: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	427, // 507: quorate.cluster.v1.PowerCut.coded_reason:type_name -> quorate.Message
+	427, // 508: quorate.cluster.v1.PowerFailed.coded_why:type_name -> quorate.Message
+	127, // 509: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	126, // 510: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	139, // 511: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	140, // 512: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	14,  // 513: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	427, // 514: quorate.cluster.v1.QuorumSet.coded_why:type_name -> quorate.Message
+	427, // 515: quorate.cluster.v1.VolumeAssign.coded_reason:type_name -> quorate.Message
+	144, // 516: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	142, // 517: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
+	427, // 518: quorate.cluster.v1.VolumeMove.coded_reason:type_name -> quorate.Message
+	147, // 519: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	172, // 520: quorate.cluster.v1.GroupAdd.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	156, // 521: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	151, // 522: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	149, // 523: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	18,  // 524: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	427, // 525: quorate.cluster.v1.GroupAnswer.coded_why:type_name -> quorate.Message
+	157, // 526: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	99,  // 527: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	96,  // 528: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	88,  // 529: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 530: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 531: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	427, // 532: quorate.cluster.v1.UpdateEnd.coded_why:type_name -> quorate.Message
+	93,  // 533: quorate.cluster.v1.UpdateBegun.baseline:type_name -> quorate.cluster.v1.Baseline
+	427, // 534: quorate.cluster.v1.UpdateProved.coded_lacks:type_name -> quorate.Message
+	426, // 535: quorate.cluster.v1.NetworkPlanSet.plan:type_name -> quorate.netplan.v1.NetworkPlan
+	427, // 536: quorate.cluster.v1.UpdateRan.coded_fault:type_name -> quorate.Message
+	100, // 537: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	16,  // 538: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	180, // 539: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	427, // 540: quorate.cluster.v1.GroupAssign.coded_reason:type_name -> quorate.Message
+	179, // 541: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	176, // 542: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	427, // 543: quorate.cluster.v1.GroupSaveEnd.coded_reason:type_name -> quorate.Message
+	305, // 544: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	306, // 545: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	174, // 546: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	171, // 547: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	427, // 548: quorate.cluster.v1.CheckpointsEnd.coded_fault:type_name -> quorate.Message
+	172, // 549: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	310, // 550: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
+	418, // 551: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
+	322, // 552: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
+	312, // 553: quorate.cluster.v1.EstateSource.access:type_name -> quorate.cluster.v1.EstateAccess
+	419, // 554: quorate.cluster.v1.EstateSource.networks:type_name -> quorate.cluster.v1.EstateSource.NetworksEntry
+	420, // 555: quorate.cluster.v1.EstateSource.choices:type_name -> quorate.cluster.v1.EstateSource.ChoicesEntry
+	315, // 556: quorate.cluster.v1.EstateImport.items:type_name -> quorate.cluster.v1.EstateItem
+	427, // 557: quorate.cluster.v1.EstateImport.coded_reason:type_name -> quorate.Message
+	421, // 558: quorate.cluster.v1.EstateImport.stored_networks:type_name -> quorate.cluster.v1.EstateImport.StoredNetworksEntry
+	313, // 559: quorate.cluster.v1.EstateItem.choice:type_name -> quorate.cluster.v1.EstateChoice
+	316, // 560: quorate.cluster.v1.EstateItem.networks:type_name -> quorate.cluster.v1.EstateNetwork
+	427, // 561: quorate.cluster.v1.EstateItem.coded_fault:type_name -> quorate.Message
+	313, // 562: quorate.cluster.v1.EstateItem.stored_choice:type_name -> quorate.cluster.v1.EstateChoice
+	312, // 563: quorate.cluster.v1.EstateSourceSet.access:type_name -> quorate.cluster.v1.EstateAccess
+	422, // 564: quorate.cluster.v1.EstateChoose.networks:type_name -> quorate.cluster.v1.EstateChoose.NetworksEntry
+	423, // 565: quorate.cluster.v1.EstateChoose.choices:type_name -> quorate.cluster.v1.EstateChoose.ChoicesEntry
+	427, // 566: quorate.cluster.v1.EstateStep.coded_fault:type_name -> quorate.Message
+	427, // 567: quorate.cluster.v1.EstateEnd.coded_reason:type_name -> quorate.Message
+	424, // 568: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
+	427, // 569: quorate.cluster.v1.FillProgress.coded_fault:type_name -> quorate.Message
+	324, // 570: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
+	427, // 571: quorate.cluster.v1.GroupMove.coded_reason:type_name -> quorate.Message
+	117, // 572: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	427, // 573: quorate.cluster.v1.MigrationStart.coded_balance:type_name -> quorate.Message
+	116, // 574: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	427, // 575: quorate.cluster.v1.StorageMoveFail.coded_reason:type_name -> quorate.Message
+	427, // 576: quorate.cluster.v1.MigrationEnd.coded_reason:type_name -> quorate.Message
+	427, // 577: quorate.cluster.v1.MigrationCancel.coded_reason:type_name -> quorate.Message
+	427, // 578: quorate.cluster.v1.Note.coded_text:type_name -> quorate.Message
+	9,   // 579: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	342, // 580: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	125, // 581: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	425, // 582: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	347, // 583: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 584: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	427, // 585: quorate.cluster.v1.DrainWaits.coded_why:type_name -> quorate.Message
+	427, // 586: quorate.cluster.v1.NodeHeld.coded_reason:type_name -> quorate.Message
+	362, // 587: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	20,  // 588: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
+	374, // 589: quorate.cluster.v1.ConsoleCertificate.acme:type_name -> quorate.cluster.v1.AcmeAccount
+	373, // 590: quorate.cluster.v1.ConsoleCertificateSet.certificate:type_name -> quorate.cluster.v1.ConsoleCertificate
+	120, // 591: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	139, // 592: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	141, // 593: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	147, // 594: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	118, // 595: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	119, // 596: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	157, // 597: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	31,  // 598: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	50,  // 599: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	53,  // 600: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	39,  // 601: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	41,  // 602: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	29,  // 603: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	63,  // 604: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
+	65,  // 605: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
+	77,  // 606: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
+	311, // 607: quorate.cluster.v1.State.EstateSourcesEntry.value:type_name -> quorate.cluster.v1.EstateSource
+	49,  // 608: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	427, // 609: quorate.cluster.v1.Backups.CodedFailedEntry.value:type_name -> quorate.Message
+	43,  // 610: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
+	106, // 611: quorate.cluster.v1.ChecksReport.MachinesEntry.value:type_name -> quorate.cluster.v1.MachineCheck
+	107, // 612: quorate.cluster.v1.ReplicaChecks.MachinesEntry.value:type_name -> quorate.cluster.v1.ReplicaCheck
+	123, // 613: quorate.cluster.v1.Node.UplinkSetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	123, // 614: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	123, // 615: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	144, // 616: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	313, // 617: quorate.cluster.v1.EstateSource.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
+	313, // 618: quorate.cluster.v1.EstateChoose.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
+	323, // 619: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
+	428, // 620: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	428, // 621: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	428, // 622: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	429, // 623: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	429, // 624: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	430, // 625: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	626, // [626:626] is the sub-list for method output_type
+	626, // [626:626] is the sub-list for method input_type
+	626, // [626:626] is the sub-list for extension type_name
+	620, // [620:626] is the sub-list for extension extendee
+	0,   // [0:620] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
@@ -35779,8 +35895,8 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_clusterpb_cluster_proto_rawDesc), len(file_cluster_clusterpb_cluster_proto_rawDesc)),
-			NumEnums:      26,
-			NumMessages:   398,
+			NumEnums:      27,
+			NumMessages:   399,
 			NumExtensions: 6,
 			NumServices:   0,
 		},

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -52,7 +53,8 @@ func (m *Member) MoveTarget(name, node string) (to, from uint64, err error) {
 		} else if lacks := cluster.CannotRun(g, s.Nodes[candidates[i].ID]); lacks != "" {
 			candidates[i].SetUnfit(catalog.VMCPUModelLacking.With(g.Status.CpuModel, lacks))
 		} else {
-			candidates[i].SetUnfit(cluster.CodedDevicesLacking(s, g, s.Nodes[candidates[i].ID]))
+			n := s.Nodes[candidates[i].ID]
+			candidates[i].SetUnfit(cmp.Or(cluster.CodedDevicesLacking(s, g, n), cluster.UplinksLacking(s, g, n)))
 		}
 	}
 	cluster.Wish(s, g, candidates, time.Now())

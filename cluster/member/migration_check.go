@@ -65,6 +65,10 @@ func (m *Member) Check(ctx context.Context, mc agent.Machine, to uint64, res *ap
 			res.Findings = append(res.Findings,
 				CodedFinding(migration.Fault, "policy", catalog.MustNotRunOnNode.With(mc.Name(), dst.GetName(), why)))
 		}
+		if why := cluster.UplinkLostByMove(s, g, dst); !why.IsZero() {
+			res.Findings = append(res.Findings,
+				CodedFinding(migration.Fault, "network", catalog.MigrationWouldLoseNetwork.With(mc.Name(), dst.GetName(), why)))
+		}
 		if dst.GetState() != pb.NodeState_NODE_STATE_UP {
 			res.Findings = append(res.Findings, CodedFinding(migration.Fault, "node", catalog.CheckedNodeDown.With(dst.GetName())))
 		}

@@ -25,6 +25,7 @@ func (m *part) reportFacts() {
 	ticker := time.NewTicker(5 * time.Second)
 	defer ticker.Stop()
 	facts := m.n.facts(m.ctx)
+	var uplinks cluster.UplinkWatch
 	for {
 		unreached, changed := m.agent.Unreached()
 		facts.UnreachedDisks, facts.Trust = unreached, m.follower.Report()
@@ -40,6 +41,7 @@ func (m *part) reportFacts() {
 		var events []*pb.Command
 		m.db.View(func(s *pb.State) {
 			if n := s.Nodes[m.id.NodeID]; n != nil && err == nil {
+				uplinks.Complete(s, n.Id, facts, time.Now())
 				stale = !proto.Equal(n.Facts, facts) ||
 					!slices.EqualFunc(n.Addresses, addrs, func(a, b *pb.NodeAddress) bool { return proto.Equal(a, b) })
 				events = sanpath.Events(s, n.Id, facts.SanPaths)

@@ -20,6 +20,7 @@ const (
 	ofSpace      = "space"
 	ofPortal     = "portal"
 	ofNetwork    = "network"
+	ofUplink     = "uplink"
 	ofPeer       = "peer"
 	ofWitness    = "witness"
 	ofTarget     = "backup-target"
@@ -57,6 +58,7 @@ var faultKinds = map[string]faultKind{
 	ofSpace:      {lasts: func(s *pb.State, name string) bool { return s.Volumes[name].GetFull() }, depth: 3},
 	ofPortal:     {lasts: portalIsLost, depth: 3, storage: true},
 	ofNetwork:    {lasts: networkIsFaulty, depth: 2},
+	ofUplink:     {lasts: uplinkIsLost, depth: 2},
 	ofPeer:       {lasts: peerIsFaulty, depth: 1},
 	ofWitness:    {lasts: func(s *pb.State, _ string) bool { return cluster.WitnessIsLost(s) }, depth: 1, storage: true},
 	ofTarget:     {lasts: backupsFail},
@@ -96,6 +98,8 @@ func faultOf(s *pb.State, e *pb.Event) *pb.IncidentFault {
 		return fault(ofPortal, valueOf(e, "portal"), degraded)
 	case "network-path-lost":
 		return fault(ofNetwork, valueOf(e, "subnet"), degraded)
+	case "uplink-lost":
+		return fault(ofUplink, e.Subject, broken)
 	case "peer-lost":
 		return fault(ofPeer, e.Subject, broken)
 	case "replica-late":
@@ -143,6 +147,8 @@ func causes(s *pb.State, f *pb.IncidentFault, e *pb.Event) bool {
 	case ofVolume, ofSpace:
 		needsVolume := slices.Contains(cluster.VolumesOf(s.Groups[e.Subject]), f.Object)
 		return e.Kind == "group-state" && needsVolume && (f.Stage == broken || valueOf(e, "state") == "paused")
+	case ofUplink:
+		return e.Kind == "migration-ended" && nodeNamed(s, f.Object).GetUplinkSetbacks()[e.Subject] != nil
 	case ofVM:
 		return e.Subject == f.Object && slices.Contains(followVM, e.Kind)
 	}
@@ -207,6 +213,10 @@ func portalIsLost(s *pb.State, portal string) bool {
 func networkIsFaulty(s *pb.State, subnet string) bool {
 	isOnSubnet := func(u *pb.Unreached) bool { return u.Network == subnet }
 	return anyOf(s.Nodes, func(n *pb.Node) bool { return slices.ContainsFunc(n.Unreached, isOnSubnet) })
+}
+
+func uplinkIsLost(s *pb.State, node string) bool {
+	return len(cluster.LostNetworks(s, nodeNamed(s, node))) > 0
 }
 
 func peerIsFaulty(s *pb.State, name string) bool {

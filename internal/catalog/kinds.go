@@ -40,6 +40,7 @@ var kinds = map[Scope][]string{
 		"node-quarantine-over", "node-quarantined", "node-removed", "node-resumed", "node-returned", "node-site", "node-stopped",
 		"node-unmonitored", "node-up", "node-updated", "power-cut", "power-restored", "quorum-forced", "san-path-lost", "san-path-restored",
 		"server-power", "sign-in-failed", "update-command", "update-image", "boot-disk", "update-stopped", "witness-hosted",
+		"uplink-lost", "uplink-restored",
 	},
 	OfVolume: {
 		"key-removed", "trash-emptied", "trash-evicted", "trash-expired", "trash-failed", "volume-added", "volume-full", "volume-grown",

@@ -36,6 +36,7 @@ var announced = []*message.Entry{
 	catalog.RecordNotWritten, catalog.SyslogNotReached, catalog.HistoryNotWritten, catalog.SettingsNotApplied, catalog.NetworksDiffer,
 	catalog.HardwareFailed, catalog.HardwareAtRisk, catalog.HardwareUnchecked, catalog.UPSOnBattery, catalog.UPSHasAlarm,
 	catalog.UPSUnreadable, catalog.ConsoleCertificateEnds, catalog.ConsoleCertificateNotRenewed, catalog.BootDiskLost, catalog.ImageIsOld,
+	catalog.VMCutOff,
 }
 
 // Announcer is the memory of one leader. The zero value is ready for use.

@@ -214,6 +214,25 @@ func (j *judging) networks() {
 			}
 		}
 	}
+	j.uplinks()
+}
+
+// uplinks has one finding for each node, because one cable usually carries several networks.
+func (j *judging) uplinks() {
+	for _, n := range j.up {
+		var faults []message.Text
+		for _, network := range cluster.LostNetworks(j.s, n) {
+			if fault := cluster.UplinkFault(j.s, n, network); !catalog.BridgeDown.Is(fault) { // that is a missing network already
+				faults = append(faults, fault)
+			}
+		}
+		if len(faults) > 0 {
+			j.add(catalog.NodeLostUplink, n.Name, message.Join(faults, "; "))
+		}
+	}
+	for _, vm := range cluster.CutOffVMs(j.s, j.now) {
+		j.addVM(catalog.VMCutOff, vm.Name, vm.Why)
+	}
 }
 
 // backups adds to the VMs that are overdue or whose last backup has failed, which are problems by themselves.
