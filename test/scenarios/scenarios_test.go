@@ -56,7 +56,7 @@ func scenarios() []scenario {
 	return slices.Concat(faultScenarios(), partitionScenarios(), daemonScenarios(), migrationScenarios(), storageScenarios(), lunScenarios(),
 		sanPaths(), volumeScenarios(), writerScenarios(), operationScenarios(), powerScenarios(), isolationScenarios(), votes(),
 		witnessScenarios(), membershipScenarios(), storageMoves(), maintenanceScenarios(), balanceScenarios(), groupScenarios(),
-		sizingScenarios(), rehearsalScenarios(),
+		sizingScenarios(), rehearsalScenarios(), uplinkScenarios(),
 		databaseScenarios(), guestScenarios(), hardwareScenarios(), checkpointScenarios(), replicaScenarios(), backupScenarios(),
 		recoveryScenarios(), windowsScenarios(), earlyStartScenarios(), earlyStartCuts(), partialRestoreScenarios(), sanReplacements())
 }
