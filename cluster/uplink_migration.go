@@ -202,7 +202,8 @@ func (m *uplinkMemory) migrationsFrom(in Input, p *planner, n *pb.Node, decided 
 		lost := slices.IndexFunc(g.Cards.Networks, func(network string) bool {
 			return isCutOff(bridgeOfNetwork(in.State, n, network)) && m.hasLasted(in, n, network)
 		})
-		isMoving := g.Migration != nil || slices.ContainsFunc(decided, func(c *pb.Command) bool { return c.GetMigrationStart().GetGroup() == g.Name })
+		migratesGroup := func(c *pb.Command) bool { return c.GetMigrationStart().GetGroup() == g.Name }
+		isMoving := g.Migration != nil || slices.ContainsFunc(decided, migratesGroup)
 		if m.awaitsRetry(in, n, g.Name) || lost < 0 || isMoving || len(out) >= free {
 			continue
 		}

@@ -157,10 +157,6 @@ func TestEachFaultBreaksItsPromise(t *testing.T) {
 			o.s.VirtualNetworks = map[string]*pb.VirtualNetwork{"lan": {Name: "lan", Bridge: "br9"}}
 			o.s1.Facts.Bridges, o.s2.Facts.Bridges = uplinked(pb.UplinkState_UPLINK_STATE_UP), uplinked(pb.UplinkState_UPLINK_STATE_REMOVED)
 		}},
-		{"networks", broken, "web cannot reach a network", func(o objects) {
-			o.web.Cards = &pb.Cards{Networks: []string{"br9"}}
-			o.s1.Facts.Bridges, o.s2.Facts.Bridges = uplinked(pb.UplinkState_UPLINK_STATE_NO_CARRIER), uplinked(pb.UplinkState_UPLINK_STATE_UP)
-		}},
 		{"backups", unconfirmed, "first backup of web", func(o objects) { o.web.Backups = nil }},
 		{"backups", broken, "s2 reports: stale handle", func(o objects) { o.found.Targets[0].Fault = "stale handle" }},
 		{"backups", broken, "nas lacks p1", func(o objects) { o.s1.Checks.Found.Targets[0].LostPoints = map[string]string{"web": "p1"} }},

@@ -33,13 +33,15 @@ func TestCarrierOfStackedDevices(t *testing.T) {
 		{"one of two NICs works", []netlink.Link{port(2, "device", noCarrier), port(3, "device", up)}, CarrierUp},
 		{"a NIC that is down", []netlink.Link{port(2, "device", 0)}, CarrierLost},
 		{"a NIC that awaits 802.1X", []netlink.Link{port(2, "device", up|unix.IFF_DORMANT)}, CarrierLost},
-		{"a container and a dummy beside a dead NIC", []netlink.Link{port(2, "device", noCarrier), port(3, "veth", up), port(4, "dummy", up)},
-			CarrierLost},
+		{"a container and a dummy beside a dead NIC", []netlink.Link{
+			port(2, "device", noCarrier), port(3, "veth", up), port(4, "dummy", up),
+		}, CarrierLost},
 		{"only a veth", []netlink.Link{port(2, "veth", up)}, CarrierUp},
 		{"only a dead veth", []netlink.Link{port(2, "veth", noCarrier)}, CarrierLost},
 		{"a degraded bond", []netlink.Link{port(2, "bond", up), link(3, "device", noCarrier, 2, 0), link(4, "device", up, 2, 0)}, CarrierUp},
-		{"a VLAN on an unmonitored, dead bond",
-			[]netlink.Link{link(2, "vlan", up, bridge, 3), link(3, "bond", up, 0, 0), link(4, "device", noCarrier, 3, 0)}, CarrierLost},
+		{"a VLAN on an unmonitored, dead bond", []netlink.Link{
+			link(2, "vlan", up, bridge, 3), link(3, "bond", up, 0, 0), link(4, "device", noCarrier, 3, 0),
+		}, CarrierLost},
 		{"a VLAN on a bridge with a tap and a dead NIC", []netlink.Link{
 			link(2, "vlan", up, bridge, 3), link(3, "bridge", up, 0, 0), link(4, "device", noCarrier, 3, 0), link(5, "tuntap", up, 3, 0),
 		}, CarrierLost},
