@@ -195,19 +195,31 @@ func (g *Guard) checkNotClosed() error {
 	return nil
 }
 
+type waiverKey struct{}
+
+// WaivePermit returns a context in which a Guard ignores GuardOptions.Permit. It still verifies the key. It is for the writes with which a
+// node obtains a permit, and which harm nobody if they come from a fenced node.
+func WaivePermit(ctx context.Context) context.Context { return context.WithValue(ctx, waiverKey{}, true) }
+
+// PermitWaived reports whether a context comes from WaivePermit.
+func PermitWaived(ctx context.Context) bool { return ctx.Value(waiverKey{}) != nil }
+
 // permit returns nil if all conditions other than the reservation allow this node to write.
-func (g *Guard) permit() error {
+func (g *Guard) permit(ctx context.Context) error {
 	// A lost key is registered again only while the lease is valid, and if nobody has removed the
 	// key. The mutant omits both conditions, to show what else protects the LUN.
 	if mutant.On("gate without lease") || mutant.On("key taken back") {
 		return nil
 	}
-	return g.o.Permit()
+	if err := g.o.Permit(); err != nil && !PermitWaived(ctx) {
+		return err
+	}
+	return nil
 }
 
 // enter returns the session on which the gate is open, and opens it if that is allowed.
 func (g *Guard) enter(ctx context.Context) (uint64, error) {
-	if err := g.permit(); err != nil {
+	if err := g.permit(ctx); err != nil {
 		return 0, fmt.Errorf("write to %s: %w: not permitted: %w", g.Info().URL, ErrFenced, err)
 	}
 	if session, open, err := g.state(); open || err != nil {

@@ -28,7 +28,7 @@ func (g *Guard) removeOthers(ctx context.Context, key Key) error {
 	// Check the permit after reading the keys: all nodes that were registered while the permit was valid are
 	// previous owners. A node that got the LUN after the permit expired must not be fenced. If such a node
 	// takes over now, it first removes this node's key, and the PREEMPT is rejected.
-	if err := g.permit(); err != nil {
+	if err := g.permit(ctx); err != nil {
 		return fmt.Errorf("%w: not permitted: %w", ErrFenced, err)
 	}
 	others := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(r.Keys))), func(k Key) bool { return k == key })

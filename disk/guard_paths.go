@@ -64,7 +64,7 @@ func (g *Guard) leaveOtherPaths(ctx context.Context, key Key) error {
 	if g.preemptions.Load() != before {
 		return removed()
 	}
-	if err := g.permit(); err != nil {
+	if err := g.permit(ctx); err != nil {
 		return fmt.Errorf("%w: not permitted: %w", ErrFenced, err)
 	}
 	return g.register(ctx, key)

@@ -54,7 +54,7 @@ func (g *Guard) admitWithRetry(ctx context.Context, key, old Key) (err error) {
 func (g *Guard) admit(ctx context.Context, key, old Key) error {
 	session := sessionOf(g.lun)
 	ctx = OnSession(ctx, session)
-	if err := g.permit(); err != nil {
+	if err := g.permit(ctx); err != nil {
 		return fmt.Errorf("%w: not permitted: %w", ErrFenced, err)
 	}
 	if err := g.register(ctx, key); err != nil {
@@ -142,7 +142,7 @@ func (g *Guard) verifyOnce(ctx context.Context, session uint64) error {
 	case r.Generation <= seen, mutant.On("key taken back"):
 		// A preempt would have raised the generation, so the target has restarted and lost all
 		// keys: the permit decides.
-		if err = g.permit(); err != nil {
+		if err = g.permit(ctx); err != nil {
 			return fmt.Errorf("%w: the target has lost its keys, and this node may not register again: %w", ErrFenced, err)
 		}
 		g.resetGeneration()
@@ -172,7 +172,7 @@ func (g *Guard) rebind(ctx context.Context, key Key) error {
 	if err == nil || !errors.Is(err, ErrConflict) {
 		return err
 	}
-	if err := g.permit(); err != nil {
+	if err := g.permit(ctx); err != nil {
 		return fmt.Errorf("%w: not permitted: %w", ErrFenced, err)
 	}
 	if err := g.register(ctx, key); err != nil {
@@ -218,7 +218,7 @@ func (g *Guard) confirm(ctx context.Context, session uint64, key Key) error {
 	case r.Type == WriteExclusive && r.Holder != key:
 		return g.latch(fmt.Errorf("%w: %s is reserved by %s: %w", ErrFenced, g.Info().URL, r.Holder, ErrConflict))
 	}
-	if err := g.permit(); err != nil {
+	if err := g.permit(ctx); err != nil {
 		return fmt.Errorf("%w: not permitted: %w", ErrFenced, err)
 	}
 	g.mu.Lock()

@@ -92,7 +92,7 @@ func (g *Guard) Start(ctx context.Context, t Transfer, done func(error)) bool {
 	if !t.Write {
 		return lun.Start(ctx, t, func(err error) { end(g.handleAttention(err), err) })
 	}
-	if g.permit() != nil {
+	if g.permit(ctx) != nil {
 		return false
 	}
 	session, open, err := g.state()
