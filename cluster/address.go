@@ -238,14 +238,14 @@ func addressActions(s *pb.State, h *Holdings, l Local) []Action {
 	}
 }
 
-// SilencedMACs returns the MAC addresses of nodes that are down: a node that hangs still answers
+// SilencedMACs returns the MAC addresses of nodes that are down or have lost their lease: a node that hangs still answers
 // for an address that it had.
 func SilencedMACs(s *pb.State) []string {
 	var out []string
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 		n := s.Nodes[id]
 		for _, a := range n.Addresses {
-			if n.State == pb.NodeState_NODE_STATE_DOWN && a.Mac != "" {
+			if (n.State == pb.NodeState_NODE_STATE_DOWN || n.Silence.GetLeaseOver()) && a.Mac != "" {
 				out = append(out, a.Mac)
 			}
 		}

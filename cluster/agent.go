@@ -124,6 +124,7 @@ type Local struct {
 	Claims map[uint64]bool
 	// SwitchedOff maps each node whose power this node has cut to the epoch that the cut ended.
 	SwitchedOff map[uint64]uint64
+	Outage      LocalOutage
 }
 
 // Action is one operation on a node. A node runs at most one action of each lane at a time. Actions
@@ -140,6 +141,8 @@ type (
 		Beat, Lease time.Duration
 		// LargeVolumes allows volumes to get version 2 of their format.
 		LargeVolumes bool
+		// LeaseSlot is the node's slot for leases from the storage, or 0 if it must not use them.
+		LeaseSlot uint32
 	}
 	// Release makes noded stop everything for the rest of this epoch; then the node reports that it
 	// stopped. Leaving: the node is being removed from the cluster.
@@ -154,6 +157,8 @@ type (
 		Key                uint64
 		// Directory and DirectoryID are set for a volume that is a shared directory instead of a disk.
 		Directory, DirectoryID string
+		// RevokeBelow is the epoch below which all nodes' leases from the volume are revoked first, or 0.
+		RevokeBelow uint64
 	}
 	// CloseVolume unmounts a volume on this node, removes the key of the node from the LUN, and
 	// reports it with the epochs of the request. Abandon: no node reaches the LUN, and the node
@@ -186,6 +191,8 @@ type (
 		Volume, Disk string
 		Node, Epoch  uint64
 		VictimKey    uint64
+		// Revoke is true if the node may have a lease from the volume, which is revoked first.
+		Revoke bool
 	}
 	// SwitchOff switches a lost node off, and proposes the proof.
 	SwitchOff struct {
@@ -352,8 +359,11 @@ func (d *Database) Act(l Local) []Action { return act(d.s, d.holdings, l) }
 
 func act(s *pb.State, h *Holdings, l Local) []Action {
 	me := s.Nodes[l.Node]
-	if me == nil || !l.Keeper {
+	if me == nil {
 		return nil
+	}
+	if out, handled := outageActions(me, l); handled {
+		return out
 	}
 	if me.State != pb.NodeState_NODE_STATE_UP {
 		if !fencedWhereReached(s, me) {
@@ -374,6 +384,8 @@ func act(s *pb.State, h *Holdings, l Local) []Action {
 	case l.KeeperState == "fenced" || l.KeeperState == "released":
 		// The lease was lost at this epoch: the node can only return at a new one.
 		return []Action{Release{Epoch: me.Epoch}}
+	case l.Outage.Holding:
+		return nil // a frozen QEMU responds to nothing
 	}
 	var out []Action
 	if l.KeeperPeers != nil || l.KeeperLease != 0 {
@@ -383,11 +395,16 @@ func act(s *pb.State, h *Holdings, l Local) []Action {
 	}
 	out = append(out, reportProfile(s, me, l)...)
 	out = append(out, fenceActions(s, l)...)
+	out = append(out, revocations(s, l)...)
 	out = append(out, powerActions(s, l)...)
 	for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
 		out = append(out, volumeActions(s, l, s.Volumes[name])...)
 	}
-	out = append(out, addressActions(s, h, l)...)
+	if !l.Outage.GroupsStopped {
+		out = append(out, addressActions(s, h, l)...)
+	} else if l.Lease {
+		out = append(out, ResumeGroups{Lapse: l.Outage.Lapse})
+	}
 	out = append(out, reportDrained(s, l)...)
 	out = append(out, resumeAfterRestart(s, me, l)...)
 	out = append(out, reportPowerOn(s, l)...)
@@ -422,7 +439,7 @@ func localGroups(s *pb.State, h *Holdings, l Local) []*pb.Group {
 
 // configuration returns the settings that noded must have.
 func configuration(s *pb.State, me *pb.Node) Configure {
-	c := Configure{Epoch: me.Epoch, Peers: LeasePeers(s), LargeVolumes: FormatOf(s) >= LargeVolumeFormat}
+	c := Configure{Epoch: me.Epoch, Peers: LeasePeers(s), LargeVolumes: FormatOf(s) >= LargeVolumeFormat, LeaseSlot: me.LeaseSlot}
 	if p, err := ProfileOf(s); err == nil {
 		c.Beat, c.Lease = p.LeaseBeat, p.Lease
 	}
@@ -433,6 +450,7 @@ func configuration(s *pb.State, me *pb.Node) Configure {
 // compared.
 func configOutdated(l Local, c Configure) bool {
 	return len(l.KeeperPeers) > 0 && !slices.Equal(c.Peers, l.KeeperPeers) || c.LargeVolumes && l.KeeperRefusesLarge ||
+		l.Outage.LeaseSlot != nil && *l.Outage.LeaseSlot != c.LeaseSlot ||
 		l.KeeperLease > 0 && c.Lease > 0 && (c.Lease != l.KeeperLease || c.Beat != l.KeeperBeat)
 }
 
@@ -455,7 +473,7 @@ func fenceActions(s *pb.State, l Local) []Action {
 		if n.State != pb.NodeState_NODE_STATE_DOWN || n.Fence.DoneMs != 0 {
 			continue
 		}
-		if epoch, off := l.SwitchedOff[id]; off && epoch == n.Fence.Epoch || DoesNotAnswer(n.Fence) {
+		if switchedOff(l, n) || DoesNotAnswer(n.Fence) {
 			victims = append(victims, id)
 		}
 	}
@@ -467,7 +485,10 @@ func fenceActions(s *pb.State, l Local) []Action {
 		for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
 			v := s.Volumes[name]
 			if slices.Contains(n.Fence.Disks, v.Disk) && !CannotWriteTo(n.Fence, v.Disk) && fencerOn(s, n.Fence, v) == l.Node {
-				out = append(out, FenceDisk{Volume: name, Disk: v.Disk, Node: id, Epoch: n.Fence.Epoch, VictimKey: Key(tag, id, n.Fence.Epoch)})
+				out = append(out, FenceDisk{
+					Volume: name, Disk: v.Disk, Node: id, Epoch: n.Fence.Epoch, VictimKey: Key(tag, id, n.Fence.Epoch),
+					Revoke: FormatOf(s) >= OutageFormat && !switchedOff(l, n),
+				})
 			}
 		}
 	}
@@ -475,6 +496,12 @@ func fenceActions(s *pb.State, l Local) []Action {
 		out = append(out, leftKeys(s, l, s.Volumes[name])...)
 	}
 	return out
+}
+
+// switchedOff reports whether this node has cut the power of a node that is down.
+func switchedOff(l Local, n *pb.Node) bool {
+	epoch, off := l.SwitchedOff[n.Id]
+	return off && epoch == n.Fence.Epoch
 }
 
 // fencerOn returns the node that removes a lost node's key from a volume's LUN. It is the fence's own node, unless
@@ -498,7 +525,9 @@ func volumeActions(s *pb.State, l Local, v *pb.Volume) []Action {
 	}
 	var out []Action
 	if l.Lease && (!attached || have.Epoch != v.Epoch || have.Key != key || have.State == "fenced") {
-		out = append(out, Attach{Volume: v.Name, Disk: v.Disk, Path: v.Path, Epoch: v.Epoch, Coordinator: v.Coordinator, Key: key})
+		out = append(out, Attach{
+			Volume: v.Name, Disk: v.Disk, Path: v.Path, Epoch: v.Epoch, Coordinator: v.Coordinator, Key: key, RevokeBelow: revokeBelow(s, l),
+		})
 	}
 	if !attached {
 		return append(out, reportUnreached(me, l, v)...)
@@ -577,6 +606,9 @@ func Usable(l Local, name string) bool {
 
 func groupActions(s *pb.State, l Local, g *pb.Group, moves *migrationPlanner) []Action {
 	m, here := l.Machines[g.Name]
+	if g.Type == TypeRole && l.Outage.GroupsStopped {
+		return nil
+	}
 	if g.Type == TypeRole && g.Owner == l.Node && !l.Moving[g.Name] {
 		return roleActions(s, l, g, moves)
 	}

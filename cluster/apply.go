@@ -74,6 +74,8 @@ func (d *Database) applyNode(c *pb.Command) *pb.Result {
 		return d.nodeSet(c, k.NodeSet)
 	case *pb.Command_NodeHeld:
 		return d.nodeHeld(c, k.NodeHeld)
+	case *pb.Command_NodeSilence:
+		return d.nodeSilence(c, k.NodeSilence)
 	case *pb.Command_NodeClassify:
 		return d.nodeClassify(c, k.NodeClassify)
 	case *pb.Command_PathsReport:

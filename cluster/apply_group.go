@@ -191,6 +191,8 @@ func (d *Database) refuseTakeover(g *pb.Group) *pb.Result {
 			return refuse(pb.Code_CODE_REFUSED, catalog.FormerOwnerNotFenced.With(d.nodeName(g.Owner), g.Name))
 		}
 		return nil
+	case stoppedInSilence(d.s, g):
+		return nil
 	case g.Checkpoints.GetWork() != 0:
 		return refuseCheckpointsBusy(d.s, g)
 	case g.Status.GetNode() == old.Id && g.Status.GetEpoch() == g.Epoch &&
@@ -210,7 +212,7 @@ func ownerStopped(s *pb.State, g *pb.Group) bool {
 func ownerStoppedOn(s *pb.State, g *pb.Group, v *pb.Volume) bool {
 	old := s.Nodes[g.Owner]
 	switch {
-	case leftKey(v, g.Owner):
+	case leftKey(v, g.Owner), leaseUnrevoked(old.GetFence(), v):
 		return false
 	case old == nil || old.Fence.DoneMs != 0:
 		return true
@@ -254,7 +256,7 @@ func (d *Database) groupAssign(c *pb.Command, k *pb.GroupAssign) *pb.Result {
 	d.applyNextSize(g)
 	d.cancelStorageMove(c, g, catalog.VMGivenToAnotherNode.With())
 	d.abandonCheckpointWork(c, g)
-	from := g.Owner
+	from, silenced := g.Owner, stoppedInSilence(d.s, g)
 	if k.To == from {
 		// The same node owns the group again, at a new epoch, and restarts it.
 		from = 0
@@ -265,7 +267,7 @@ func (d *Database) groupAssign(c *pb.Command, k *pb.GroupAssign) *pb.Result {
 	}
 	// A group that moves for a drain has not failed over.
 	failed := g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Status.Epoch == k.Epoch && !draining(d.s.Nodes[from])
-	if lost := d.s.Nodes[from].GetState() != pb.NodeState_NODE_STATE_UP; from != 0 && (lost || failed) && g.Type != TypeCluster {
+	if lost := d.s.Nodes[from].GetState() != pb.NodeState_NODE_STATE_UP || silenced; from != 0 && (lost || failed) && g.Type != TypeCluster {
 		d.recordFailover(c, g, from, !lost && unreachedLUN(d.s, g, from).IsZero())
 		if lost {
 			d.recordOwner(c, g, from)

@@ -36,14 +36,19 @@ func (d *Database) nodeAdd(c *pb.Command, k *pb.NodeAdd) *pb.Result {
 	d.s.NextNode++
 	// The new node comes up like any node that was down, once the leader hears from it.
 	n.State, n.Epoch = pb.NodeState_NODE_STATE_DOWN, 0
+	if FormatOf(d.s) >= OutageFormat {
+		n.Epoch = firstEpochOf(d.s) // leases from the storage at lower epochs are revoked
+	}
 	n.Drain = nil
 	n.ImageTrial = nil
 	n.Returning = nil
 	n.Held = ""
+	n.LeaseSlot, n.Silence = 0, nil
 	n.LostMs, n.QuarantinedMs = nil, 0
 	reason := catalog.HasNotComeUp.With()
 	n.Fence = &pb.Fence{Reason: reason.String(), CodedReason: d.coded(reason), SinceMs: c.AtMs, DoneMs: max(c.AtMs, 1)}
 	d.s.Nodes[n.Id] = n
+	d.assignLeaseSlots()
 	d.event(c, n.Name, catalog.NodeAdded.With(n.Name))
 	d.findNetworks(c)
 	return &pb.Result{Number: n.Id}
@@ -66,6 +71,7 @@ func (d *Database) nodeRemove(c *pb.Command, k *pb.NodeRemove) *pb.Result {
 		delete(v.Nodes, n.Id)
 	}
 	delete(d.s.Nodes, n.Id)
+	d.assignLeaseSlots()
 	if FormatOf(d.s) >= formatTrust {
 		d.renewGossip()
 	}
@@ -188,8 +194,13 @@ func (d *Database) nodeDown(c *pb.Command, k *pb.NodeDown) *pb.Result {
 	case !k.SaidStopped && disarmed(d.s) != nil:
 		return refuse(pb.Code_CODE_REFUSED, catalog.DisarmedNotDeclaredDead.With(n.Name))
 	}
-	n.State, n.Held = pb.NodeState_NODE_STATE_DOWN, ""
-	n.Fence = &pb.Fence{Epoch: n.Epoch, Fencer: k.Fencer, Reason: k.Reason, CodedReason: k.CodedReason, SinceMs: c.AtMs}
+	n.State, n.Held, n.Silence = pb.NodeState_NODE_STATE_DOWN, "", nil
+	n.Fence = &pb.Fence{
+		Epoch: n.Epoch, Fencer: k.Fencer, Reason: k.Reason, CodedReason: k.CodedReason, SinceMs: c.AtMs, ShutdownMs: k.ShutdownMs,
+	}
+	if !k.SaidStopped {
+		d.beginRevocations(n)
+	}
 	for _, name := range slices.Sorted(maps.Keys(d.s.Volumes)) {
 		if v := d.s.Volumes[name]; v.Formatted {
 			d.beginDiskFence(c, v, n)
@@ -241,6 +252,9 @@ func (d *Database) fenceProof(c *pb.Command, k *pb.FenceProof) *pb.Result {
 		return no
 	case k.Proof == nil:
 		return refuse(pb.Code_CODE_INVALID, catalog.FenceProofEmpty.With(n.Name))
+	case k.Proof.Kind == pb.ProofKind_PROOF_KIND_LEASE_REVOKED:
+		n.Fence.Directories = slices.DeleteFunc(n.Fence.Directories, func(name string) bool { return name == k.Proof.Disk })
+		return ok()
 	}
 	for _, p := range n.Fence.Proofs {
 		if p.Kind == k.Proof.Kind && p.Disk == k.Proof.Disk {
@@ -270,6 +284,7 @@ func (d *Database) settleFence(c *pb.Command, n *pb.Node) {
 // acceptStopReport accepts a node's report that nothing runs on it, and that writes may still be in flight
 // only to the listed disks.
 func (d *Database) acceptStopReport(c *pb.Command, n *pb.Node, unsettled []string) {
+	n.Fence.Directories = nil
 	if len(unsettled) == 0 {
 		d.prove(c, n, &pb.Proof{Kind: pb.ProofKind_PROOF_KIND_SAID_STOPPED, AtMs: c.AtMs})
 		return
@@ -319,7 +334,7 @@ func (d *Database) nodeUp(c *pb.Command, k *pb.NodeUp) *pb.Result {
 func awaitsTakeover(s *pb.State, id uint64) bool {
 	others := false
 	for _, n := range s.Nodes {
-		others = others || n.Id != id && n.State == pb.NodeState_NODE_STATE_UP && !draining(n)
+		others = others || n.Id != id && responsive(n) && !draining(n)
 	}
 	if !others {
 		return false

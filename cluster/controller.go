@@ -60,6 +60,8 @@ type Input struct {
 	Load map[uint64]NodeLoad
 	// Zones finds the time zones of schedules.
 	Zones Zones
+	// Survey is the latest survey that has ended on this node (Decisions.Survey).
+	Survey Survey
 }
 
 // Decisions are the commands to propose, and the changes of the configuration of raft to make next,
@@ -70,6 +72,9 @@ type Decisions struct {
 	// Again is the time until the next lease expires unless renewed, or 0. A failover may be waiting for
 	// that, so Step should be called again by then.
 	Again time.Duration
+	// Survey is true if a survey of these nodes should begin, unless one is in progress.
+	Survey        bool
+	SurveyedNodes []SurveyedNode
 }
 
 // Controller makes the leader's decisions. Its only state is the start times of observations that are not in
@@ -92,6 +97,7 @@ type Controller struct {
 	updating updateSeen
 	shutdown shutdownMemory
 	checks   map[uint64]seenChecks // by node
+	outage   outageMemory
 }
 
 // upSince records when this leader first saw a node up at an epoch.
@@ -105,6 +111,7 @@ func NewController(p Profile) *Controller {
 	return &Controller{
 		profile: p, named: p, pathLost: map[uint64]withoutPath{}, up: map[uint64]upSince{}, votes: NewVoteWatch(p), drains: newDrainMemory(),
 		failbacks: map[string]sentBack{}, follows: map[string]sentBack{},
+		outage: outageMemory{watches: map[uint64]*silenceWatch{}, lostToAll: map[string]time.Time{}},
 	}
 }
 
@@ -119,6 +126,7 @@ func (c *Controller) Step(in Input) Decisions {
 		in.Holdings = HoldingsOf(in.State)
 	}
 	var d Decisions
+	c.noteSurvey(in)
 	held, counted := c.disarmed(in)
 	held = held && !mutant.On("acts while disarmed")
 	d.Commands = append(d.Commands, counted...)
@@ -139,6 +147,7 @@ func (c *Controller) Step(in Input) Decisions {
 			d.Commands = append(d.Commands, c.fence(in, n)...)
 		}
 	}
+	d.Survey, d.SurveyedNodes = !c.outage.surveyed || len(c.outage.survey) > 0, c.outage.survey
 	d.Commands = append(d.Commands, c.reassignVolumes(in)...)
 	d.Commands = append(d.Commands, c.handOver(in)...)
 	d.Commands = append(d.Commands, c.advanceShutdown(in)...)
@@ -217,14 +226,17 @@ func (c *Controller) checkLiveness(in Input, n *pb.Node) []*pb.Command {
 	}
 	switch {
 	case noRaft >= p.Dead && keeperSilent:
-		return c.downSilent(in, n, catalog.NodeSilentFor.With(n.Name, seconds(unheard)))
+		return c.handleSilence(in, n, catalog.NodeSilentFor.With(n.Name, seconds(unheard)), later(h.Raft, h.Renewed), false)
 	case in.Now.Sub(in.LeaderSince) > p.Lease && noLease > p.Lease+p.LeaseMargin():
-		return c.downSilent(in, n, catalog.LeaseNotRenewed.With(n.Name, seconds(noLease)))
+		return c.handleSilence(in, n, catalog.LeaseNotRenewed.With(n.Name, seconds(noLease)), h.Renewed, true)
 	}
-	if lost := c.lostPath(in, n); !lost.IsZero() {
+	if out := c.endSilence(in, n); n.Silence != nil {
+		return out
+	}
+	if lost := c.lostPath(in, n); !lost.IsZero() && !c.recovers(in, n) && (!runsVMs(in, n) || c.gainsByFence(in, n, true)) {
 		return c.declareDown(in, n, lost)
 	}
-	if holds := c.blocksVolume(in, n); !holds.IsZero() {
+	if holds := c.blocksVolume(in, n); !holds.IsZero() && !c.recovers(in, n) {
 		return c.declareDown(in, n, holds)
 	}
 	// After a power cut, the last renewal may be a little later than the last message of raft. That does not show that noded runs.
@@ -261,6 +273,7 @@ func (c *Controller) lostPath(in Input, n *pb.Node) message.Text {
 	slices.Sort(lost)
 	for _, name := range lost {
 		if !c.othersReach(in, in.State.Volumes[name], n.Id) {
+			c.outage.lostToAll[name] = in.Now
 			continue
 		}
 		of, known := c.pathLost[n.Id]
@@ -271,7 +284,12 @@ func (c *Controller) lostPath(in Input, n *pb.Node) message.Text {
 		}
 		of.volume, of.through = name, through
 		c.pathLost[n.Id] = of
-		if d := in.Now.Sub(of.since); d >= c.profile.PathLost {
+		limit := c.profile.PathLost
+		if in.State.Volumes[name].Directory != "" && runsVMs(in, n) {
+			// Its I/O cannot be redirected, and a NAS that changes its controller stalls each client for a different time.
+			limit = c.profile.IsolationWait()
+		}
+		if d := in.Now.Sub(of.since); d >= limit {
 			return catalog.NodeWithoutPathFor.With(n.Name, name, seconds(d))
 		}
 		return message.Text{}
@@ -282,7 +300,7 @@ func (c *Controller) lostPath(in Input, n *pb.Node) message.Text {
 
 func (c *Controller) othersReach(in Input, v *pb.Volume, but uint64) bool {
 	for id, n := range in.State.Nodes {
-		if st := v.Status[id]; id != but && n.State == pb.NodeState_NODE_STATE_UP && st != nil && hasPath(st) {
+		if st := v.Status[id]; id != but && c.isHeard(n) && st != nil && hasPath(st) {
 			return true
 		}
 	}
@@ -330,7 +348,7 @@ func (c *Controller) fencer(in Input, victim uint64) uint64 {
 		return in.Self
 	}
 	for _, id := range slices.Sorted(maps.Keys(in.State.Nodes)) {
-		if id != victim && in.State.Nodes[id].State == pb.NodeState_NODE_STATE_UP {
+		if id != victim && c.isHeard(in.State.Nodes[id]) {
 			return id
 		}
 	}
@@ -354,8 +372,11 @@ func (c *Controller) fence(in Input, n *pb.Node) []*pb.Command {
 		return nil
 	}
 	var out []*pb.Command
-	if f := in.State.Nodes[n.Fence.Fencer]; f == nil || f.State != pb.NodeState_NODE_STATE_UP {
+	if !responsive(in.State.Nodes[n.Fence.Fencer]) && c.fencer(in, n.Id) != n.Fence.Fencer {
 		out = append(out, c.declareDown(in, n, n.Fence.CodedReason.Text(n.Fence.Reason))...)
+	}
+	if c.awaitsShutdown(in, n) {
+		return out
 	}
 	if !proves(n.Fence, pb.ProofKind_PROOF_KIND_LEASE_OVER, "") && (in.Now.After(c.LeaseEnd(in, n.Id)) || mutant.On("lease not waited for")) {
 		out = append(out, &pb.Command{Kind: &pb.Command_FenceProof{FenceProof: &pb.FenceProof{

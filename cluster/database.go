@@ -54,6 +54,7 @@ func Found(c *pb.Cluster, first *pb.Node) *Database {
 	first.State, first.Epoch = pb.NodeState_NODE_STATE_UP, 1
 	d.s.Nodes = map[uint64]*pb.Node{first.Id: first}
 	d.s.NextNode = first.Id + 1
+	d.assignLeaseSlots()
 	d.findNetworks(&pb.Command{AtMs: c.CreatedMs})
 	return d
 }

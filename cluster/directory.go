@@ -53,7 +53,9 @@ func reportsSpace(s *pb.State, v *pb.Volume, l Local, have LocalVolume) bool {
 func directoryActions(s *pb.State, l Local, v *pb.Volume, have LocalVolume, attached bool) []Action {
 	var out []Action
 	if l.Lease && !attached {
-		out = append(out, Attach{Volume: v.Name, Path: v.Path, Epoch: v.Epoch, Directory: v.Directory, DirectoryID: v.DirectoryId})
+		out = append(out, Attach{
+			Volume: v.Name, Path: v.Path, Epoch: v.Epoch, Directory: v.Directory, DirectoryID: v.DirectoryId, RevokeBelow: revokeBelow(s, l),
+		})
 	}
 	if attached {
 		out = append(out, reportVolume(s, s.Nodes[l.Node], l, v, have)...)

@@ -69,7 +69,10 @@ func TestDirectoryIsAVolumeWithoutACoordinator(t *testing.T) {
 	if k := step(time.Second); k != "" {
 		t.Fatalf("decisions just after the node lost the directory = %q, want none", k)
 	}
-	if k := step(time.Second + normal.PathLost); k != "NodeDown" {
+	if k := step(normal.IsolationWait()); k != "" {
+		t.Fatalf("decisions while a NAS may be changing its controller = %q, want none", k)
+	}
+	if k := step(time.Second + normal.IsolationWait()); k != "NodeDown" {
 		t.Fatalf("decisions long after the node lost the directory = %q, want NodeDown", k)
 	}
 	d.must(down(2, 1))

@@ -104,6 +104,14 @@ func firstEpoch(incarnation uint64) uint64 {
 	return forcedEpochs + incarnation/forcedBy*epochsOfForce + incarnation%forcedBy*epochsOfNode%epochsOfForce + scattered
 }
 
+// firstEpochOf returns the least epoch of the cluster's incarnation, or 0 if quorum was never forced.
+func firstEpochOf(s *pb.State) uint64 {
+	if s.Cluster.GetIncarnation() == 0 {
+		return 0
+	}
+	return firstEpoch(s.Cluster.Incarnation)
+}
+
 // IncarnationOfEpoch returns the incarnation in which a volume got an epoch, without the part that names a node.
 func IncarnationOfEpoch(epoch uint64) uint64 {
 	switch {

@@ -190,6 +190,7 @@ func (d *Database) clusterUpgrade(c *pb.Command, k *pb.ClusterUpgrade) *pb.Resul
 	if from < SizeFormat && k.Format >= SizeFormat {
 		d.updateAllSizes()
 	}
+	d.assignLeaseSlots()
 	if from < LeaseFormat && k.Format >= LeaseFormat {
 		d.shortenLeases()
 	}

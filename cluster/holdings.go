@@ -188,7 +188,8 @@ func (h *Holdings) needingOwner(s *pb.State) []*pb.Group {
 	var out []*pb.Group
 	for id, n := range h.nodes {
 		owner := s.Nodes[id]
-		if owner != nil && (owner.State != pb.NodeState_NODE_STATE_DOWN || owner.Fence.GetDoneMs() == 0 && !DoesNotAnswer(owner.Fence)) {
+		lost := owner.GetState() == pb.NodeState_NODE_STATE_DOWN && (owner.Fence.GetDoneMs() != 0 || DoesNotAnswer(owner.Fence))
+		if owner != nil && !lost && owner.Silence == nil {
 			continue
 		}
 		for _, g := range n.groups {
@@ -243,7 +244,7 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 	case *pb.Command_FenceProof, *pb.Command_NodeReport, *pb.Command_NodeDisk, *pb.Command_PathsReport, *pb.Command_ProfileReport,
 		*pb.Command_VolumeAssign, *pb.Command_VolumeReport, *pb.Command_WitnessHosted, *pb.Command_Note,
 		*pb.Command_NodeDrained, *pb.Command_DrainWaits, *pb.Command_NodeReturned, *pb.Command_Disarm, *pb.Command_DisarmLeft, *pb.Command_Arm,
-		*pb.Command_NodeHeld,
+		*pb.Command_NodeHeld, *pb.Command_NodeSilence,
 		*pb.Command_AffinitySet, *pb.Command_AffinityRemove, *pb.Command_PlacementSet, *pb.Command_RoomReport, *pb.Command_QuarantineEnd,
 		*pb.Command_PowerSet, *pb.Command_PowerRestored, *pb.Command_PowerFailed,
 		*pb.Command_BalanceSet, *pb.Command_NodeClassify, *pb.Command_UpdateBegun, *pb.Command_UpdateRan, *pb.Command_UpdateEnd:

@@ -65,6 +65,8 @@ func DecisionLane(c *pb.Command) string {
 		return fmt.Sprintf("drain-waits/%d", k.DrainWaits.Node)
 	case *pb.Command_NodeHeld:
 		return fmt.Sprintf("node-held/%d", k.NodeHeld.Node)
+	case *pb.Command_NodeSilence:
+		return fmt.Sprintf("node-silence/%d", k.NodeSilence.Node)
 	case *pb.Command_DisarmLeft:
 		return fmt.Sprintf("disarm-left/%d", k.DisarmLeft.Id)
 	}
@@ -129,6 +131,8 @@ func (l *Leases) Renew(now time.Time, lead Leadership, s *pb.State, node, epoch 
 		return LeaseAnswer{Reason: "the node is marked as down: " + n.Fence.GetReason()}
 	case n.Epoch != epoch:
 		return LeaseAnswer{Reason: fmt.Sprintf("the node is at epoch %d", n.Epoch)}
+	case n.Silence != nil:
+		return LeaseAnswer{Reason: "the node is still recorded as silent"}
 	}
 	if !mutant.On("lease forgotten") {
 		l.granted[node] = later(l.granted[node], lead.LastQuorum)

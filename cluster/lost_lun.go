@@ -135,9 +135,10 @@ func leftKeys(s *pb.State, l Local, v *pb.Volume) []Action {
 	for _, k := range v.LeftKeys {
 		n, st := s.Nodes[k.Node], v.Status[k.Node]
 		if n.GetState() != pb.NodeState_NODE_STATE_UP || st.GetNodeEpoch() == n.Epoch && st.State == PathLost {
-			return []Action{
-				FenceDisk{Volume: v.Name, Disk: v.Disk, Node: k.Node, Epoch: k.Epoch, VictimKey: Key(KeyTag(s.Cluster.Id), k.Node, k.Epoch)},
-			}
+			return []Action{FenceDisk{
+				Volume: v.Name, Disk: v.Disk, Node: k.Node, Epoch: k.Epoch, VictimKey: Key(KeyTag(s.Cluster.Id), k.Node, k.Epoch),
+				Revoke: FormatOf(s) >= OutageFormat,
+			}}
 		}
 	}
 	return nil
@@ -148,7 +149,7 @@ func leftKeys(s *pb.State, l Local, v *pb.Volume) []Action {
 func remover(s *pb.State, v *pb.Volume) uint64 {
 	can := func(id uint64) bool {
 		n, st := s.Nodes[id], v.Status[id]
-		return n.GetState() == pb.NodeState_NODE_STATE_UP && !n.Unmonitored && st.GetNodeEpoch() == n.Epoch && hasPath(st)
+		return responsive(n) && !n.Unmonitored && st.GetNodeEpoch() == n.Epoch && hasPath(st)
 	}
 	if can(v.Coordinator) {
 		return v.Coordinator

@@ -294,6 +294,21 @@ func Endpoints(s *pb.State, n *pb.Node, port uint64) []string {
 	return out
 }
 
+// CoordinatorEndpoints returns the addresses at which other nodes reach the coordinators on a node. The networks of the SAN come last,
+// so that VMs can still allocate space when all cluster networks have failed. A network that an administrator has excluded is not used.
+func CoordinatorEndpoints(s *pb.State, n *pb.Node) []string {
+	out := Endpoints(s, n, n.KeeperPort)
+	for _, a := range n.Addresses {
+		ip, err := netip.ParseAddr(a.Host)
+		if net := s.Networks[a.Network]; err == nil && net != nil && !net.Kept {
+			if endpoint := netip.AddrPortFrom(ip, uint16(n.KeeperPort)).String(); !slices.Contains(out, endpoint) {
+				out = append(out, endpoint)
+			}
+		}
+	}
+	return out
+}
+
 func carriesSAN(s *pb.State, subnet string) bool {
 	for _, p := range s.Portals {
 		host := p

@@ -135,6 +135,8 @@ func (p placing) needsOwnerBecause(g *pb.Group) message.Text {
 		return catalog.OwnerWasRemoved.With()
 	case owner.State == pb.NodeState_NODE_STATE_DOWN:
 		return catalog.CheckedNodeDown.With(owner.Name)
+	case stoppedInSilence(s, g), owner.Silence != nil && startPending(g):
+		return catalog.NamedNodeSilent.With(owner.Name)
 	case g.Type == TypeCluster:
 		return addressLostBy(s, g, owner)
 	case owner.State == pb.NodeState_NODE_STATE_UP && g.Desire == pb.Desire_DESIRE_STARTED && g.Restarts >= maxRestarts &&
@@ -182,6 +184,9 @@ func candidatesOf(s *pb.State, h *Holdings) []resources.Candidate {
 		unfit := diskUnfit(n)
 		if draining(n) {
 			unfit = catalog.NodeBeingDrained.With()
+		}
+		if n.Silence != nil {
+			unfit = catalog.IsSilent.With()
 		}
 		cand.SetUnfit(unfit)
 		if quarantined(n) {

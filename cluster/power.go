@@ -102,6 +102,7 @@ func (d *Database) powerCut(c *pb.Command, k *pb.PowerCut) *pb.Result {
 			return res
 		}
 	}
+	n.Fence.ShutdownMs = 0
 	if n.Power == nil {
 		return ok() // the node is fenced by key removal and lease expiry
 	}
@@ -169,10 +170,10 @@ func StaysOff(s *pb.State, node, epoch uint64) bool {
 	return n.GetState() == pb.NodeState_NODE_STATE_DOWN && n.Fence.Epoch == epoch && n.Fence.RestoredMs == 0
 }
 
-// otherUp returns the first other node that is up, or 0.
+// otherUp returns the first other node that is up and not silent, or 0.
 func otherUp(s *pb.State, beside uint64) uint64 {
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
-		if id != beside && s.Nodes[id].State == pb.NodeState_NODE_STATE_UP {
+		if id != beside && responsive(s.Nodes[id]) {
 			return id
 		}
 	}
@@ -182,7 +183,11 @@ func otherUp(s *pb.State, beside uint64) uint64 {
 // powerOffUnfenced requests a power-off of a node that is still not fenced long after its lease expired, for
 // example because the SAN does not respond.
 func (c *Controller) powerOffUnfenced(in Input, n *pb.Node) []*pb.Command {
-	if n.Power == nil || n.Fence.CutMs != 0 || !in.Now.After(c.LeaseEnd(in, n.Id).Add(c.profile.PathLost)) {
+	if n.Power == nil || n.Fence.CutMs != 0 {
+		return nil
+	}
+	from := later(c.LeaseEnd(in, n.Id), c.declaredAt(in, n).Add(time.Duration(n.Fence.ShutdownMs)*time.Millisecond))
+	if !in.Now.After(from.Add(c.profile.PathLost)) {
 		return nil
 	}
 	reason := catalog.LeaseExpiredLongAgo.With()
@@ -200,7 +205,7 @@ func powerActions(s *pb.State, l Local) []Action {
 			continue
 		}
 		by := n.Fence.Fencer
-		if f := s.Nodes[by]; by == id || f == nil || f.State != pb.NodeState_NODE_STATE_UP {
+		if by == id || !responsive(s.Nodes[by]) {
 			by = otherUp(s, id)
 		}
 		switch off := proves(n.Fence, pb.ProofKind_PROOF_KIND_POWER_OFF, ""); {

@@ -41,6 +41,9 @@ func (d *Database) volumeMove(c *pb.Command, k *pb.VolumeMove) *pb.Result {
 	case !hasPath(v.Status[k.To]):
 		return refuse(pb.Code_CODE_REFUSED, catalog.NewCoordinatorWithoutPath.With(d.nodeName(k.To), v.Name))
 	}
+	if n := silentNode(d.s); n != nil && hasPath(v.Status[v.Coordinator]) {
+		return refuse(pb.Code_CODE_REFUSED, catalog.CoordinatorWouldWait.With(v.Name, n.Name))
+	}
 	if res := d.refuseDraining(k.To); res != nil {
 		return res
 	}
@@ -134,6 +137,9 @@ const spreadAfter = time.Minute
 func (c *Controller) spreadVolumes(in Input) []*pb.Command {
 	count := map[uint64]int{}
 	for id, n := range in.State.Nodes {
+		if n.Silence != nil {
+			return nil // a new coordinator would wait for that node
+		}
 		since := c.up[id].since
 		if accepting(n) && !quarantined(n) && in.Now.Sub(later(since, in.LeaderSince)) >= spreadAfter {
 			count[id] = 0

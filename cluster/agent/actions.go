@@ -64,6 +64,10 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 		return a.setUnmap(ctx, act)
 	case cluster.FenceDisk:
 		return a.fence(ctx, act)
+	case cluster.RevokeLease:
+		return a.revokeLease(ctx, act)
+	case cluster.ResumeGroups:
+		return a.resumeGroups(ctx, act)
 	case cluster.SwitchOff:
 		return a.switchOff(ctx, act)
 	case cluster.SwitchOn:
@@ -102,6 +106,8 @@ func (a *Agent) doForMachine(ctx context.Context, act cluster.Action) error {
 		return a.save(ctx, act)
 	case cluster.StopMachine:
 		return a.stop(ctx, act)
+	case cluster.ShutDownGuest:
+		return a.shutDownGuest(ctx, act.Group)
 	case cluster.ControlMachine:
 		return a.control(ctx, act)
 	case cluster.KillMachine:
@@ -165,14 +171,17 @@ func (a *Agent) configure(ctx context.Context, act cluster.Configure) error {
 		_, err = a.Keeper.Configure(ctx, connect.NewRequest(&keeperpb.ConfigureRequest{
 			ClusterId: a.ID.ClusterID, NodeId: a.ID.NodeID, NodeName: a.ID.NodeName, NodeEpoch: act.Epoch, LeasePeers: act.Peers,
 			LeaseMs: cmp.Or(act.Lease, a.Profile.Lease).Milliseconds(), HeartbeatMs: cmp.Or(act.Beat, a.Profile.LeaseBeat).Milliseconds(),
-			LargeVolumes: act.LargeVolumes,
+			LargeVolumes: act.LargeVolumes, LeaseSlot: act.LeaseSlot, ClusterTag: cluster.KeyTag(a.ID.ClusterID),
 		}))
 		return err
 	})
 }
 
-// keeperReleased is noded's state when it has stopped everything.
-const keeperReleased = "released"
+// States of noded: it has had a lease in its epoch, or has stopped everything.
+const (
+	keeperActive   = "active"
+	keeperReleased = "released"
+)
 
 // stopPreviousEpoch stops everything left from the node's previous epoch, before the node is reported up
 // again. An unresponsive LUN can delay that for longer than a lease, and once the node is up it must renew
@@ -268,7 +277,7 @@ func (a *Agent) attach(ctx context.Context, act cluster.Attach) error {
 		return a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
 			_, err := a.Keeper.Attach(ctx, connect.NewRequest(&keeperpb.AttachRequest{
 				Volume: act.Volume, Path: filepath.Join(a.Server.Opt.StorageDir, act.Volume), Epoch: act.Epoch, Directory: act.Directory,
-				Id: act.DirectoryID,
+				Id: act.DirectoryID, RevokeBelow: act.RevokeBelow,
 			}))
 			return err
 		})
@@ -278,14 +287,14 @@ func (a *Agent) attach(ctx context.Context, act cluster.Attach) error {
 	a.DB.View(func(s *pb.State) {
 		url = cluster.DiskURL(s.Disks[act.Disk], a.ID.NodeID)
 		if n := s.Nodes[act.Coordinator]; n != nil {
-			addrs = cluster.Endpoints(s, n, n.KeeperPort)
+			addrs = cluster.CoordinatorEndpoints(s, n)
 		}
 	})
 	err := a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
 		_, err := a.Keeper.Attach(ctx, connect.NewRequest(&keeperpb.AttachRequest{
 			Volume: act.Volume, Id: act.Disk, Lun: a.Lun(url), Path: filepath.Join(a.Server.Opt.StorageDir, act.Volume), Key: act.Key,
 			Type: uint32(disk.WriteExclusiveRegistrantsOnly), Coordinator: &keeperpb.Coordinator{NodeId: act.Coordinator, Addrs: addrs},
-			Epoch: act.Epoch,
+			Epoch: act.Epoch, RevokeBelow: act.RevokeBelow,
 		}))
 		return err
 	})
@@ -326,6 +335,11 @@ func (a *Agent) Lun(url string) *keeperpb.Lun {
 func (a *Agent) fence(ctx context.Context, act cluster.FenceDisk) error {
 	return a.callWithTimeout(ctx, fenceTimeout, func(ctx context.Context) error {
 		began := a.now()
+		if act.Revoke {
+			if err := a.revoke(ctx, act.Volume, act.Node, act.Epoch); err != nil {
+				return err
+			}
+		}
 		request := &keeperpb.FenceKeyRequest{Volume: act.Volume, VictimKey: act.VictimKey, VictimNode: act.Node, VictimEpoch: act.Epoch}
 		a.DB.View(func(s *pb.State) { request.VictimInitiator = s.Nodes[act.Node].GetFacts().GetInitiator() })
 		res, err := a.Keeper.FenceKey(ctx, connect.NewRequest(request))
@@ -463,14 +477,14 @@ func (a *Agent) startProcess(ctx context.Context, folder string, act cluster.Sta
 	return nil
 }
 
-// checkEpoch returns an error unless noded still has a valid lease at the given epoch of the node.
+// checkEpoch returns an error unless noded still lets VMs run at the given epoch of the node.
 func (a *Agent) checkEpoch(ctx context.Context, nodeEpoch uint64) error {
 	return a.callWithTimeout(ctx, KeeperTimeout, func(ctx context.Context) error {
 		st, err := a.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
 		if err != nil {
 			return err
 		}
-		if (st.Msg.NodeEpoch != nodeEpoch || !st.Msg.Lease.GetValid()) && !mutant.On("epoch ignored") {
+		if (st.Msg.NodeEpoch != nodeEpoch || st.Msg.State != keeperActive || st.Msg.Holding) && !mutant.On("epoch ignored") {
 			return catalog.NodeEpochEnded.Err(nodeEpoch, st.Msg.State, st.Msg.NodeEpoch)
 		}
 		return nil

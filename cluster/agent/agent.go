@@ -140,6 +140,7 @@ type Agent struct {
 	sizes    *sizes
 	resets   sync.Map // by VM: the ID of the last reset that was executed
 	trash    trashes
+	outage   outage
 	// acceleration is the result of the latest probe by watchKVM.
 	acceleration atomic.Pointer[probeResult]
 	// bootID identifies this boot of the server. It is empty in a simulated World.
@@ -347,6 +348,8 @@ func (a *Agent) pollNoded(ctx context.Context, l *cluster.Local) {
 	l.KeeperPeers, l.Addresses = st.LeasePeers, st.Addresses
 	l.KeeperLease, l.KeeperBeat = time.Duration(st.LeaseMs)*time.Millisecond, time.Duration(st.HeartbeatMs)*time.Millisecond
 	l.KeeperRefusesLarge = st.RefusesLargeVolumes
+	l.Outage = localOutage(st)
+	a.wakeAfterHold(st)
 	l.LeaseSpan = time.Duration(st.Lease.GetSpanMs()) * time.Millisecond
 	a.Roles.checkFailedDisks(st.Disks)
 	a.reportTakenAddresses(st.TakenAddresses)
@@ -370,6 +373,12 @@ func (a *Agent) poll(ctx context.Context) cluster.Local {
 	isChangingAddress := a.Busy.Has(cluster.HoldAddress{}.Lane())
 	a.pollNoded(ctx, &l)
 	a.trash.countAsFree(l.Volumes)
+	if l.Outage.GroupsStopped {
+		a.Roles.forget()
+	}
+	if l.Outage.Holding { // every QEMU would seem to hang
+		return l
+	}
 	// Read before the process scan: an action in progress may be creating the process of a VM. No action
 	// starts meanwhile.
 	inHand := a.Busy.withPrefix(cluster.StartMachine{}.Lane())

@@ -45,11 +45,15 @@ func nodeReturned(epochs map[uint64]uint64, s *pb.State, self uint64) (returned 
 // runningVMs returns the VMs that run on a node. A VM that is being migrated is left out: its target announces it.
 func runningVMs(s *pb.State, node uint64) (names []string) {
 	for name, g := range s.Groups {
-		if g.Type == cluster.TypeVM && g.Owner == node && !g.Migration.GetBegun() && g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE {
+		if runsOn(g, node) {
 			names = append(names, name)
 		}
 	}
 	return names
+}
+
+func runsOn(g *pb.Group, node uint64) bool {
+	return g.GetType() == cluster.TypeVM && g.Owner == node && !g.Migration.GetBegun() && g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE
 }
 
 // announce makes the switches learn that a VM is on this node.

@@ -71,7 +71,10 @@ func (s *Server) LookWatchdog(ctx context.Context, f *pb.NodeFacts) {
 	if err != nil {
 		return
 	}
-	f.KeeperVersion = res.Msg.Version
+	f.KeeperVersion, f.Format = res.Msg.Version, cluster.Format
+	if res.Msg.LeaseSlot == nil { // a noded of the previous release could not revoke another node's lease from the storage
+		f.Format = cluster.OutageFormat - 1
+	}
 	f.Watchdog, f.SanPaths = nil, sanpath.Report(f.SanPaths, res.Msg.Paths, s.SAN.Paths(WitnessPurpose, lunPurpose))
 	if w := res.Msg.Watchdog; w != nil {
 		f.Watchdog = &pb.Watchdog{Device: w.Device, TimeoutMs: w.TimeoutMs, Fault: w.Fault}

@@ -53,6 +53,9 @@ func (r *roles) End(ctx context.Context, group string) error { return r.Host.End
 // poll advances the groups that the node owns, and returns their status. unknown lists the groups whose
 // status is not known yet. No step starts without a lease.
 func (r *roles) poll(l cluster.Local) (seen map[string]cluster.LocalMachine, unknown []string) {
+	if l.Outage.GroupsStopped {
+		return nil, nil
+	}
 	var owned []*pb.Group
 	elsewhere := map[string]bool{}
 	r.a.DB.Read(func(d *cluster.Database) {

@@ -148,8 +148,8 @@ func (a *Agent) cutPower(ctx context.Context, mc Machine, detail message.Text, c
 	return pb.Ending_ENDING_LATE, detail, mc.Kill(ctx)
 }
 
-// classifyExit classifies the exit of a VM that the agent did not kill. noded kills all VMs when it loses the
-// lease; in that case it is unknown whether the guest had finished shutting down.
+// classifyExit classifies the exit of a VM that the agent did not kill. noded kills all VMs when the node is
+// fenced; in that case it is unknown whether the guest had finished shutting down.
 func (a *Agent) classifyExit(ctx context.Context, nodeEpoch uint64) pb.Ending {
 	if err := a.checkEpoch(ctx, nodeEpoch); err != nil {
 		return pb.Ending_ENDING_UNKNOWN

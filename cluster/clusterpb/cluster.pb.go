@@ -716,6 +716,76 @@ func (NodeState) EnumDescriptor() ([]byte, []int) {
 	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{10}
 }
 
+type SilenceCause int32
+
+const (
+	SilenceCause_SILENCE_CAUSE_UNSPECIFIED      SilenceCause = 0
+	SilenceCause_SILENCE_CAUSE_ISOLATED         SilenceCause = 1 // it writes heartbeats to the storage, and its VMs run
+	SilenceCause_SILENCE_CAUSE_NO_CARRIER       SilenceCause = 2 // it is isolated, and a network of its VMs has no carrier
+	SilenceCause_SILENCE_CAUSE_BLOCKS_VOLUME    SilenceCause = 3 // it is isolated, and a new coordinator waits for it
+	SilenceCause_SILENCE_CAUSE_HOLDS            SilenceCause = 4 // it writes heartbeats to some volumes only, and holds its VMs
+	SilenceCause_SILENCE_CAUSE_HEARTBEATS_ENDED SilenceCause = 5 // it was isolated, and has become silent on the storage too
+	SilenceCause_SILENCE_CAUSE_ONE_ADAPTER      SilenceCause = 6 // all its networks use the same NIC
+	SilenceCause_SILENCE_CAUSE_AFTER_OUTAGE     SilenceCause = 7 // it was missing when the quorum or the storage came back
+	SilenceCause_SILENCE_CAUSE_STORAGE_UNREAD   SilenceCause = 8 // the leader cannot read the heartbeats
+	SilenceCause_SILENCE_CAUSE_NO_TAKER         SilenceCause = 9 // no other node could take anything over
+)
+
+// Enum value maps for SilenceCause.
+var (
+	SilenceCause_name = map[int32]string{
+		0: "SILENCE_CAUSE_UNSPECIFIED",
+		1: "SILENCE_CAUSE_ISOLATED",
+		2: "SILENCE_CAUSE_NO_CARRIER",
+		3: "SILENCE_CAUSE_BLOCKS_VOLUME",
+		4: "SILENCE_CAUSE_HOLDS",
+		5: "SILENCE_CAUSE_HEARTBEATS_ENDED",
+		6: "SILENCE_CAUSE_ONE_ADAPTER",
+		7: "SILENCE_CAUSE_AFTER_OUTAGE",
+		8: "SILENCE_CAUSE_STORAGE_UNREAD",
+		9: "SILENCE_CAUSE_NO_TAKER",
+	}
+	SilenceCause_value = map[string]int32{
+		"SILENCE_CAUSE_UNSPECIFIED":      0,
+		"SILENCE_CAUSE_ISOLATED":         1,
+		"SILENCE_CAUSE_NO_CARRIER":       2,
+		"SILENCE_CAUSE_BLOCKS_VOLUME":    3,
+		"SILENCE_CAUSE_HOLDS":            4,
+		"SILENCE_CAUSE_HEARTBEATS_ENDED": 5,
+		"SILENCE_CAUSE_ONE_ADAPTER":      6,
+		"SILENCE_CAUSE_AFTER_OUTAGE":     7,
+		"SILENCE_CAUSE_STORAGE_UNREAD":   8,
+		"SILENCE_CAUSE_NO_TAKER":         9,
+	}
+)
+
+func (x SilenceCause) Enum() *SilenceCause {
+	p := new(SilenceCause)
+	*p = x
+	return p
+}
+
+func (x SilenceCause) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SilenceCause) Descriptor() protoreflect.EnumDescriptor {
+	return file_cluster_clusterpb_cluster_proto_enumTypes[11].Descriptor()
+}
+
+func (SilenceCause) Type() protoreflect.EnumType {
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[11]
+}
+
+func (x SilenceCause) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SilenceCause.Descriptor instead.
+func (SilenceCause) EnumDescriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{11}
+}
+
 // DrainForce says how a drain handles VMs that cannot be migrated.
 type DrainForce int32
 
@@ -750,11 +820,11 @@ func (x DrainForce) String() string {
 }
 
 func (DrainForce) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[11].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[12].Descriptor()
 }
 
 func (DrainForce) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[11]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[12]
 }
 
 func (x DrainForce) Number() protoreflect.EnumNumber {
@@ -763,7 +833,7 @@ func (x DrainForce) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DrainForce.Descriptor instead.
 func (DrainForce) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{11}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 // UplinkState says whether a bridge reaches other servers.
@@ -806,11 +876,11 @@ func (x UplinkState) String() string {
 }
 
 func (UplinkState) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[12].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[13].Descriptor()
 }
 
 func (UplinkState) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[12]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[13]
 }
 
 func (x UplinkState) Number() protoreflect.EnumNumber {
@@ -819,17 +889,18 @@ func (x UplinkState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UplinkState.Descriptor instead.
 func (UplinkState) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{12}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 type ProofKind int32
 
 const (
-	ProofKind_PROOF_KIND_UNSPECIFIED  ProofKind = 0
-	ProofKind_PROOF_KIND_SAID_STOPPED ProofKind = 1
-	ProofKind_PROOF_KIND_KEYS_REMOVED ProofKind = 2 // from one disk
-	ProofKind_PROOF_KIND_LEASE_OVER   ProofKind = 3
-	ProofKind_PROOF_KIND_POWER_OFF    ProofKind = 4
+	ProofKind_PROOF_KIND_UNSPECIFIED   ProofKind = 0
+	ProofKind_PROOF_KIND_SAID_STOPPED  ProofKind = 1
+	ProofKind_PROOF_KIND_KEYS_REMOVED  ProofKind = 2 // from one disk
+	ProofKind_PROOF_KIND_LEASE_OVER    ProofKind = 3
+	ProofKind_PROOF_KIND_POWER_OFF     ProofKind = 4
+	ProofKind_PROOF_KIND_LEASE_REVOKED ProofKind = 5 // on one directory volume, whose name is in Proof.disk
 )
 
 // Enum value maps for ProofKind.
@@ -840,13 +911,15 @@ var (
 		2: "PROOF_KIND_KEYS_REMOVED",
 		3: "PROOF_KIND_LEASE_OVER",
 		4: "PROOF_KIND_POWER_OFF",
+		5: "PROOF_KIND_LEASE_REVOKED",
 	}
 	ProofKind_value = map[string]int32{
-		"PROOF_KIND_UNSPECIFIED":  0,
-		"PROOF_KIND_SAID_STOPPED": 1,
-		"PROOF_KIND_KEYS_REMOVED": 2,
-		"PROOF_KIND_LEASE_OVER":   3,
-		"PROOF_KIND_POWER_OFF":    4,
+		"PROOF_KIND_UNSPECIFIED":   0,
+		"PROOF_KIND_SAID_STOPPED":  1,
+		"PROOF_KIND_KEYS_REMOVED":  2,
+		"PROOF_KIND_LEASE_OVER":    3,
+		"PROOF_KIND_POWER_OFF":     4,
+		"PROOF_KIND_LEASE_REVOKED": 5,
 	}
 )
 
@@ -861,11 +934,11 @@ func (x ProofKind) String() string {
 }
 
 func (ProofKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[13].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[14].Descriptor()
 }
 
 func (ProofKind) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[13]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[14]
 }
 
 func (x ProofKind) Number() protoreflect.EnumNumber {
@@ -874,7 +947,7 @@ func (x ProofKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ProofKind.Descriptor instead.
 func (ProofKind) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{13}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 type QuorumMode int32
@@ -916,11 +989,11 @@ func (x QuorumMode) String() string {
 }
 
 func (QuorumMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[14].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[15].Descriptor()
 }
 
 func (QuorumMode) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[14]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[15]
 }
 
 func (x QuorumMode) Number() protoreflect.EnumNumber {
@@ -929,7 +1002,7 @@ func (x QuorumMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use QuorumMode.Descriptor instead.
 func (QuorumMode) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{14}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 type DiskRole int32
@@ -971,11 +1044,11 @@ func (x DiskRole) String() string {
 }
 
 func (DiskRole) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[15].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[16].Descriptor()
 }
 
 func (DiskRole) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[15]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[16]
 }
 
 func (x DiskRole) Number() protoreflect.EnumNumber {
@@ -984,7 +1057,7 @@ func (x DiskRole) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DiskRole.Descriptor instead.
 func (DiskRole) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{15}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 type Desire int32
@@ -1020,11 +1093,11 @@ func (x Desire) String() string {
 }
 
 func (Desire) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[16].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[17].Descriptor()
 }
 
 func (Desire) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[16]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[17]
 }
 
 func (x Desire) Number() protoreflect.EnumNumber {
@@ -1033,7 +1106,7 @@ func (x Desire) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Desire.Descriptor instead.
 func (Desire) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{16}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 type GroupState int32
@@ -1081,11 +1154,11 @@ func (x GroupState) String() string {
 }
 
 func (GroupState) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[17].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[18].Descriptor()
 }
 
 func (GroupState) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[17]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[18]
 }
 
 func (x GroupState) Number() protoreflect.EnumNumber {
@@ -1094,7 +1167,7 @@ func (x GroupState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GroupState.Descriptor instead.
 func (GroupState) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{17}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 // WatchAct is the response to a failed health check of a VM.
@@ -1137,11 +1210,11 @@ func (x WatchAct) String() string {
 }
 
 func (WatchAct) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[18].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[19].Descriptor()
 }
 
 func (WatchAct) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[18]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[19]
 }
 
 func (x WatchAct) Number() protoreflect.EnumNumber {
@@ -1150,7 +1223,7 @@ func (x WatchAct) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WatchAct.Descriptor instead.
 func (WatchAct) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{18}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 type Health int32
@@ -1186,11 +1259,11 @@ func (x Health) String() string {
 }
 
 func (Health) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[19].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[20].Descriptor()
 }
 
 func (Health) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[19]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[20]
 }
 
 func (x Health) Number() protoreflect.EnumNumber {
@@ -1199,7 +1272,7 @@ func (x Health) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Health.Descriptor instead.
 func (Health) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{19}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 // Priority determines the order in which groups start.
@@ -1239,11 +1312,11 @@ func (x Priority) String() string {
 }
 
 func (Priority) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[20].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[21].Descriptor()
 }
 
 func (Priority) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[20]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[21]
 }
 
 func (x Priority) Number() protoreflect.EnumNumber {
@@ -1252,7 +1325,7 @@ func (x Priority) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Priority.Descriptor instead.
 func (Priority) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{20}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 // Failback says whether a group returns to its previous node after a failover.
@@ -1289,11 +1362,11 @@ func (x Failback) String() string {
 }
 
 func (Failback) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[21].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[22].Descriptor()
 }
 
 func (Failback) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[21]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[22]
 }
 
 func (x Failback) Number() protoreflect.EnumNumber {
@@ -1302,7 +1375,7 @@ func (x Failback) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Failback.Descriptor instead.
 func (Failback) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{21}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 type AffinityKind int32
@@ -1338,11 +1411,11 @@ func (x AffinityKind) String() string {
 }
 
 func (AffinityKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[22].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[23].Descriptor()
 }
 
 func (AffinityKind) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[22]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[23]
 }
 
 func (x AffinityKind) Number() protoreflect.EnumNumber {
@@ -1351,7 +1424,7 @@ func (x AffinityKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AffinityKind.Descriptor instead.
 func (AffinityKind) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{22}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 type ShutdownPhase int32
@@ -1393,11 +1466,11 @@ func (x ShutdownPhase) String() string {
 }
 
 func (ShutdownPhase) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[23].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[24].Descriptor()
 }
 
 func (ShutdownPhase) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[23]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[24]
 }
 
 func (x ShutdownPhase) Number() protoreflect.EnumNumber {
@@ -1406,7 +1479,7 @@ func (x ShutdownPhase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ShutdownPhase.Descriptor instead.
 func (ShutdownPhase) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{23}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 type StorageStep int32
@@ -1448,11 +1521,11 @@ func (x StorageStep) String() string {
 }
 
 func (StorageStep) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[24].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[25].Descriptor()
 }
 
 func (StorageStep) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[24]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[25]
 }
 
 func (x StorageStep) Number() protoreflect.EnumNumber {
@@ -1461,7 +1534,7 @@ func (x StorageStep) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StorageStep.Descriptor instead.
 func (StorageStep) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{24}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 // Ending is how a VM was stopped.
@@ -1501,11 +1574,11 @@ func (x Ending) String() string {
 }
 
 func (Ending) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[25].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[26].Descriptor()
 }
 
 func (Ending) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[25]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[26]
 }
 
 func (x Ending) Number() protoreflect.EnumNumber {
@@ -1514,7 +1587,7 @@ func (x Ending) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Ending.Descriptor instead.
 func (Ending) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{25}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 type Code int32
@@ -1556,11 +1629,11 @@ func (x Code) String() string {
 }
 
 func (Code) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[26].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[27].Descriptor()
 }
 
 func (Code) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[26]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[27]
 }
 
 func (x Code) Number() protoreflect.EnumNumber {
@@ -1569,7 +1642,7 @@ func (x Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Code.Descriptor instead.
 func (Code) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{26}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 // State is the whole database.
@@ -9835,6 +9908,8 @@ type Node struct {
 	Checks         *NodeChecks            `protobuf:"bytes,2240,opt,name=checks,proto3" json:"checks,omitempty"`                                    // unset: the node has never reported any
 	ImageTrial     *ImageTrial            `protobuf:"bytes,2400,opt,name=image_trial,json=imageTrial,proto3" json:"image_trial,omitempty"`
 	UplinkSetbacks map[string]*Setback    `protobuf:"bytes,7100,rep,name=uplink_setbacks,json=uplinkSetbacks,proto3" json:"uplink_setbacks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by VM: its failed migrations away from a lost uplink
+	LeaseSlot      uint32                 `protobuf:"varint,7000,opt,name=lease_slot,json=leaseSlot,proto3" json:"lease_slot,omitempty"`                                                                                         // the node's slot for leases from the storage, from 1; 0: it has none
+	Silence        *Silence               `protobuf:"bytes,7001,opt,name=silence,proto3" json:"silence,omitempty"`                                                                                                               // set while the leader waits for the node
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -10051,6 +10126,174 @@ func (x *Node) GetUplinkSetbacks() map[string]*Setback {
 	return nil
 }
 
+func (x *Node) GetLeaseSlot() uint32 {
+	if x != nil {
+		return x.LeaseSlot
+	}
+	return 0
+}
+
+func (x *Node) GetSilence() *Silence {
+	if x != nil {
+		return x.Silence
+	}
+	return nil
+}
+
+// Silence records why the leader waits for a silent node instead of declaring it dead. The node gets no lease meanwhile.
+type Silence struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // the command that began the wait
+	Cause         SilenceCause           `protobuf:"varint,2,opt,name=cause,proto3,enum=quorate.cluster.v1.SilenceCause" json:"cause,omitempty"`
+	SinceMs       int64                  `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	UntilMs       int64                  `protobuf:"varint,4,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`       // when the node is declared dead; 0: never, because no other node could take anything over
+	LeaseOver     bool                   `protobuf:"varint,5,opt,name=lease_over,json=leaseOver,proto3" json:"lease_over,omitempty"` // the node's addresses and services have stopped, and may move
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Silence) Reset() {
+	*x = Silence{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Silence) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Silence) ProtoMessage() {}
+
+func (x *Silence) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Silence.ProtoReflect.Descriptor instead.
+func (*Silence) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{94}
+}
+
+func (x *Silence) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Silence) GetCause() SilenceCause {
+	if x != nil {
+		return x.Cause
+	}
+	return SilenceCause_SILENCE_CAUSE_UNSPECIFIED
+}
+
+func (x *Silence) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *Silence) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
+func (x *Silence) GetLeaseOver() bool {
+	if x != nil {
+		return x.LeaseOver
+	}
+	return false
+}
+
+// NodeSilence begins, changes or ends the leader's wait for a silent node.
+type NodeSilence struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Cause         SilenceCause           `protobuf:"varint,3,opt,name=cause,proto3,enum=quorate.cluster.v1.SilenceCause" json:"cause,omitempty"` // unspecified: the node is back
+	LeftMs        int64                  `protobuf:"varint,4,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"`                      // 0: no limit
+	LeaseOver     uint64                 `protobuf:"varint,5,opt,name=lease_over,json=leaseOver,proto3" json:"lease_over,omitempty"`             // the wait in which the node's lease has expired; if set, cause and left_ms are ignored
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeSilence) Reset() {
+	*x = NodeSilence{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeSilence) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeSilence) ProtoMessage() {}
+
+func (x *NodeSilence) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeSilence.ProtoReflect.Descriptor instead.
+func (*NodeSilence) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{95}
+}
+
+func (x *NodeSilence) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *NodeSilence) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *NodeSilence) GetCause() SilenceCause {
+	if x != nil {
+		return x.Cause
+	}
+	return SilenceCause_SILENCE_CAUSE_UNSPECIFIED
+}
+
+func (x *NodeSilence) GetLeftMs() int64 {
+	if x != nil {
+		return x.LeftMs
+	}
+	return 0
+}
+
+func (x *NodeSilence) GetLeaseOver() uint64 {
+	if x != nil {
+		return x.LeaseOver
+	}
+	return 0
+}
+
 // PowerSwitch configures how a node is switched off and on: by a fence agent, a program that controls the
 // node's BMC, PDU or similar device.
 type PowerSwitch struct {
@@ -10066,7 +10309,7 @@ type PowerSwitch struct {
 
 func (x *PowerSwitch) Reset() {
 	*x = PowerSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10078,7 +10321,7 @@ func (x *PowerSwitch) String() string {
 func (*PowerSwitch) ProtoMessage() {}
 
 func (x *PowerSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10091,7 +10334,7 @@ func (x *PowerSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerSwitch.ProtoReflect.Descriptor instead.
 func (*PowerSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *PowerSwitch) GetAgent() string {
@@ -10154,7 +10397,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10166,7 +10409,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10179,7 +10422,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Drain) GetSinceMs() int64 {
@@ -10300,7 +10543,7 @@ type Setback struct {
 
 func (x *Setback) Reset() {
 	*x = Setback{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10312,7 +10555,7 @@ func (x *Setback) String() string {
 func (*Setback) ProtoMessage() {}
 
 func (x *Setback) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10325,7 +10568,7 @@ func (x *Setback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setback.ProtoReflect.Descriptor instead.
 func (*Setback) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Setback) GetTimes() uint32 {
@@ -10369,7 +10612,7 @@ type Returning struct {
 
 func (x *Returning) Reset() {
 	*x = Returning{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10381,7 +10624,7 @@ func (x *Returning) String() string {
 func (*Returning) ProtoMessage() {}
 
 func (x *Returning) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10394,7 +10637,7 @@ func (x *Returning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Returning.ProtoReflect.Descriptor instead.
 func (*Returning) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Returning) GetSinceMs() int64 {
@@ -10436,7 +10679,7 @@ type Unreached struct {
 
 func (x *Unreached) Reset() {
 	*x = Unreached{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10448,7 +10691,7 @@ func (x *Unreached) String() string {
 func (*Unreached) ProtoMessage() {}
 
 func (x *Unreached) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10461,7 +10704,7 @@ func (x *Unreached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unreached.ProtoReflect.Descriptor instead.
 func (*Unreached) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Unreached) GetNetwork() string {
@@ -10489,7 +10732,7 @@ type NodeAddress struct {
 
 func (x *NodeAddress) Reset() {
 	*x = NodeAddress{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10501,7 +10744,7 @@ func (x *NodeAddress) String() string {
 func (*NodeAddress) ProtoMessage() {}
 
 func (x *NodeAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10514,7 +10757,7 @@ func (x *NodeAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAddress.ProtoReflect.Descriptor instead.
 func (*NodeAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *NodeAddress) GetNetwork() string {
@@ -10576,7 +10819,7 @@ type NodeFacts struct {
 
 func (x *NodeFacts) Reset() {
 	*x = NodeFacts{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10588,7 +10831,7 @@ func (x *NodeFacts) String() string {
 func (*NodeFacts) ProtoMessage() {}
 
 func (x *NodeFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10601,7 +10844,7 @@ func (x *NodeFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFacts.ProtoReflect.Descriptor instead.
 func (*NodeFacts) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *NodeFacts) GetVersion() string {
@@ -10797,7 +11040,7 @@ type MachineTypes struct {
 
 func (x *MachineTypes) Reset() {
 	*x = MachineTypes{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10809,7 +11052,7 @@ func (x *MachineTypes) String() string {
 func (*MachineTypes) ProtoMessage() {}
 
 func (x *MachineTypes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10822,7 +11065,7 @@ func (x *MachineTypes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineTypes.ProtoReflect.Descriptor instead.
 func (*MachineTypes) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *MachineTypes) GetCurrent() []string {
@@ -10854,7 +11097,7 @@ type SanPath struct {
 
 func (x *SanPath) Reset() {
 	*x = SanPath{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10866,7 +11109,7 @@ func (x *SanPath) String() string {
 func (*SanPath) ProtoMessage() {}
 
 func (x *SanPath) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10879,7 +11122,7 @@ func (x *SanPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanPath.ProtoReflect.Descriptor instead.
 func (*SanPath) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *SanPath) GetLun() string {
@@ -10934,7 +11177,7 @@ type Hardware struct {
 
 func (x *Hardware) Reset() {
 	*x = Hardware{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10946,7 +11189,7 @@ func (x *Hardware) String() string {
 func (*Hardware) ProtoMessage() {}
 
 func (x *Hardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10959,7 +11202,7 @@ func (x *Hardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hardware.ProtoReflect.Descriptor instead.
 func (*Hardware) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Hardware) GetEmulated() []string {
@@ -10984,7 +11227,7 @@ type NodeTrust struct {
 
 func (x *NodeTrust) Reset() {
 	*x = NodeTrust{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10996,7 +11239,7 @@ func (x *NodeTrust) String() string {
 func (*NodeTrust) ProtoMessage() {}
 
 func (x *NodeTrust) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11009,7 +11252,7 @@ func (x *NodeTrust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeTrust.ProtoReflect.Descriptor instead.
 func (*NodeTrust) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *NodeTrust) GetHas() uint64 {
@@ -11066,7 +11309,7 @@ type Watchdog struct {
 
 func (x *Watchdog) Reset() {
 	*x = Watchdog{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11078,7 +11321,7 @@ func (x *Watchdog) String() string {
 func (*Watchdog) ProtoMessage() {}
 
 func (x *Watchdog) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11091,7 +11334,7 @@ func (x *Watchdog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watchdog.ProtoReflect.Descriptor instead.
 func (*Watchdog) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Watchdog) GetDevice() string {
@@ -11126,7 +11369,7 @@ type Bridges struct {
 
 func (x *Bridges) Reset() {
 	*x = Bridges{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11138,7 +11381,7 @@ func (x *Bridges) String() string {
 func (*Bridges) ProtoMessage() {}
 
 func (x *Bridges) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11151,7 +11394,7 @@ func (x *Bridges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bridges.ProtoReflect.Descriptor instead.
 func (*Bridges) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Bridges) GetBridges() []*Bridge {
@@ -11182,7 +11425,7 @@ type Bridge struct {
 
 func (x *Bridge) Reset() {
 	*x = Bridge{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11194,7 +11437,7 @@ func (x *Bridge) String() string {
 func (*Bridge) ProtoMessage() {}
 
 func (x *Bridge) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11207,7 +11450,7 @@ func (x *Bridge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bridge.ProtoReflect.Descriptor instead.
 func (*Bridge) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Bridge) GetName() string {
@@ -11256,7 +11499,7 @@ type CpuModel struct {
 
 func (x *CpuModel) Reset() {
 	*x = CpuModel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11268,7 +11511,7 @@ func (x *CpuModel) String() string {
 func (*CpuModel) ProtoMessage() {}
 
 func (x *CpuModel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11281,7 +11524,7 @@ func (x *CpuModel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuModel.ProtoReflect.Descriptor instead.
 func (*CpuModel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *CpuModel) GetName() string {
@@ -11310,7 +11553,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11322,7 +11565,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11335,7 +11578,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Proof) GetKind() ProofKind {
@@ -11375,18 +11618,20 @@ type Fence struct {
 	SinceMs       int64                  `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	Disks         []string               `protobuf:"bytes,5,rep,name=disks,proto3" json:"disks,omitempty"` // the disks that each need a proof of fencing
 	Proofs        []*Proof               `protobuf:"bytes,6,rep,name=proofs,proto3" json:"proofs,omitempty"`
-	DoneMs        int64                  `protobuf:"varint,7,opt,name=done_ms,json=doneMs,proto3" json:"done_ms,omitempty"`               // 0 until the node can neither write nor respond on the network
-	CutMs         int64                  `protobuf:"varint,300,opt,name=cut_ms,json=cutMs,proto3" json:"cut_ms,omitempty"`                // when the power-off was requested; 0: not requested
-	RestoredMs    int64                  `protobuf:"varint,301,opt,name=restored_ms,json=restoredMs,proto3" json:"restored_ms,omitempty"` // when the node was switched on again
-	CutFailed     string                 `protobuf:"bytes,302,opt,name=cut_failed,json=cutFailed,proto3" json:"cut_failed,omitempty"`     // why the last power-off failed
-	Planned       bool                   `protobuf:"varint,1300,opt,name=planned,proto3" json:"planned,omitempty"`                        // the node was expected to stop; it needs the same proofs, but they are not events
+	DoneMs        int64                  `protobuf:"varint,7,opt,name=done_ms,json=doneMs,proto3" json:"done_ms,omitempty"`                // 0 until the node can neither write nor respond on the network
+	CutMs         int64                  `protobuf:"varint,300,opt,name=cut_ms,json=cutMs,proto3" json:"cut_ms,omitempty"`                 // when the power-off was requested; 0: not requested
+	RestoredMs    int64                  `protobuf:"varint,301,opt,name=restored_ms,json=restoredMs,proto3" json:"restored_ms,omitempty"`  // when the node was switched on again
+	CutFailed     string                 `protobuf:"bytes,302,opt,name=cut_failed,json=cutFailed,proto3" json:"cut_failed,omitempty"`      // why the last power-off failed
+	Planned       bool                   `protobuf:"varint,1300,opt,name=planned,proto3" json:"planned,omitempty"`                         // the node was expected to stop; it needs the same proofs, but they are not events
+	ShutdownMs    int64                  `protobuf:"varint,7000,opt,name=shutdown_ms,json=shutdownMs,proto3" json:"shutdown_ms,omitempty"` // how long the node's guests may take to shut down before the fence continues
+	Directories   []string               `protobuf:"bytes,7001,rep,name=directories,proto3" json:"directories,omitempty"`                  // the directory volumes on which its lease is not revoked yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Fence) Reset() {
 	*x = Fence{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11398,7 +11643,7 @@ func (x *Fence) String() string {
 func (*Fence) ProtoMessage() {}
 
 func (x *Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11411,7 +11656,7 @@ func (x *Fence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fence.ProtoReflect.Descriptor instead.
 func (*Fence) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Fence) GetEpoch() uint64 {
@@ -11498,6 +11743,20 @@ func (x *Fence) GetPlanned() bool {
 	return false
 }
 
+func (x *Fence) GetShutdownMs() int64 {
+	if x != nil {
+		return x.ShutdownMs
+	}
+	return 0
+}
+
+func (x *Fence) GetDirectories() []string {
+	if x != nil {
+		return x.Directories
+	}
+	return nil
+}
+
 type Quorum struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Mode              QuorumMode             `protobuf:"varint,1,opt,name=mode,proto3,enum=quorate.cluster.v1.QuorumMode" json:"mode,omitempty"`
@@ -11519,7 +11778,7 @@ type Quorum struct {
 
 func (x *Quorum) Reset() {
 	*x = Quorum{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11531,7 +11790,7 @@ func (x *Quorum) String() string {
 func (*Quorum) ProtoMessage() {}
 
 func (x *Quorum) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11544,7 +11803,7 @@ func (x *Quorum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quorum.ProtoReflect.Descriptor instead.
 func (*Quorum) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Quorum) GetMode() QuorumMode {
@@ -11641,7 +11900,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11653,7 +11912,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11666,7 +11925,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Disk) GetId() string {
@@ -11744,7 +12003,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11756,7 +12015,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11769,7 +12028,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Claim) GetId() uint64 {
@@ -11833,7 +12092,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11845,7 +12104,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11858,7 +12117,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Volume) GetName() string {
@@ -12062,7 +12321,7 @@ type UnmapStatus struct {
 
 func (x *UnmapStatus) Reset() {
 	*x = UnmapStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12074,7 +12333,7 @@ func (x *UnmapStatus) String() string {
 func (*UnmapStatus) ProtoMessage() {}
 
 func (x *UnmapStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12087,7 +12346,7 @@ func (x *UnmapStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnmapStatus.ProtoReflect.Descriptor instead.
 func (*UnmapStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *UnmapStatus) GetSweptPercent() uint32 {
@@ -12124,7 +12383,7 @@ type LeftKey struct {
 
 func (x *LeftKey) Reset() {
 	*x = LeftKey{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12136,7 +12395,7 @@ func (x *LeftKey) String() string {
 func (*LeftKey) ProtoMessage() {}
 
 func (x *LeftKey) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12149,7 +12408,7 @@ func (x *LeftKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftKey.ProtoReflect.Descriptor instead.
 func (*LeftKey) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *LeftKey) GetNode() uint64 {
@@ -12184,7 +12443,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12196,7 +12455,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12209,7 +12468,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *VolumeStatus) GetState() string {
@@ -12272,7 +12531,7 @@ type HeldUp struct {
 
 func (x *HeldUp) Reset() {
 	*x = HeldUp{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12284,7 +12543,7 @@ func (x *HeldUp) String() string {
 func (*HeldUp) ProtoMessage() {}
 
 func (x *HeldUp) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12297,7 +12556,7 @@ func (x *HeldUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldUp.ProtoReflect.Descriptor instead.
 func (*HeldUp) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *HeldUp) GetNode() uint64 {
@@ -12326,7 +12585,7 @@ type Pauses struct {
 
 func (x *Pauses) Reset() {
 	*x = Pauses{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12338,7 +12597,7 @@ func (x *Pauses) String() string {
 func (*Pauses) ProtoMessage() {}
 
 func (x *Pauses) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12351,7 +12610,7 @@ func (x *Pauses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pauses.ProtoReflect.Descriptor instead.
 func (*Pauses) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Pauses) GetCounts() []uint32 {
@@ -12427,7 +12686,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12439,7 +12698,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12452,7 +12711,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Group) GetImportedFrom() string {
@@ -12781,7 +13040,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12793,7 +13052,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12806,7 +13065,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Watch) GetAgent() bool {
@@ -12880,7 +13139,7 @@ type GuestHealth struct {
 
 func (x *GuestHealth) Reset() {
 	*x = GuestHealth{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12892,7 +13151,7 @@ func (x *GuestHealth) String() string {
 func (*GuestHealth) ProtoMessage() {}
 
 func (x *GuestHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12905,7 +13164,7 @@ func (x *GuestHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuestHealth.ProtoReflect.Descriptor instead.
 func (*GuestHealth) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *GuestHealth) GetAgent() Health {
@@ -12962,7 +13221,7 @@ type WatchAnswer struct {
 
 func (x *WatchAnswer) Reset() {
 	*x = WatchAnswer{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12974,7 +13233,7 @@ func (x *WatchAnswer) String() string {
 func (*WatchAnswer) ProtoMessage() {}
 
 func (x *WatchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12987,7 +13246,7 @@ func (x *WatchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAnswer.ProtoReflect.Descriptor instead.
 func (*WatchAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *WatchAnswer) GetAtMs() int64 {
@@ -13025,7 +13284,7 @@ type Resource struct {
 
 func (x *Resource) Reset() {
 	*x = Resource{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13037,7 +13296,7 @@ func (x *Resource) String() string {
 func (*Resource) ProtoMessage() {}
 
 func (x *Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13050,7 +13309,7 @@ func (x *Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource.ProtoReflect.Descriptor instead.
 func (*Resource) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Resource) GetName() string {
@@ -13097,7 +13356,7 @@ type AnyOf struct {
 
 func (x *AnyOf) Reset() {
 	*x = AnyOf{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13109,7 +13368,7 @@ func (x *AnyOf) String() string {
 func (*AnyOf) ProtoMessage() {}
 
 func (x *AnyOf) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13122,7 +13381,7 @@ func (x *AnyOf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnyOf.ProtoReflect.Descriptor instead.
 func (*AnyOf) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *AnyOf) GetResources() []string {
@@ -13149,7 +13408,7 @@ type ResourcePolicy struct {
 
 func (x *ResourcePolicy) Reset() {
 	*x = ResourcePolicy{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13161,7 +13420,7 @@ func (x *ResourcePolicy) String() string {
 func (*ResourcePolicy) ProtoMessage() {}
 
 func (x *ResourcePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13174,7 +13433,7 @@ func (x *ResourcePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourcePolicy.ProtoReflect.Descriptor instead.
 func (*ResourcePolicy) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ResourcePolicy) GetLooksAliveMs() int64 {
@@ -13251,7 +13510,7 @@ type ResourceStatus struct {
 
 func (x *ResourceStatus) Reset() {
 	*x = ResourceStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13263,7 +13522,7 @@ func (x *ResourceStatus) String() string {
 func (*ResourceStatus) ProtoMessage() {}
 
 func (x *ResourceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13276,7 +13535,7 @@ func (x *ResourceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceStatus.ProtoReflect.Descriptor instead.
 func (*ResourceStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ResourceStatus) GetName() string {
@@ -13353,7 +13612,7 @@ type Failover struct {
 
 func (x *Failover) Reset() {
 	*x = Failover{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13365,7 +13624,7 @@ func (x *Failover) String() string {
 func (*Failover) ProtoMessage() {}
 
 func (x *Failover) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13378,7 +13637,7 @@ func (x *Failover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failover.ProtoReflect.Descriptor instead.
 func (*Failover) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Failover) GetAtMs() int64 {
@@ -13416,7 +13675,7 @@ type GroupPolicy struct {
 
 func (x *GroupPolicy) Reset() {
 	*x = GroupPolicy{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13428,7 +13687,7 @@ func (x *GroupPolicy) String() string {
 func (*GroupPolicy) ProtoMessage() {}
 
 func (x *GroupPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13441,7 +13700,7 @@ func (x *GroupPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPolicy.ProtoReflect.Descriptor instead.
 func (*GroupPolicy) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *GroupPolicy) GetPriority() Priority {
@@ -13542,7 +13801,7 @@ type Affinity struct {
 
 func (x *Affinity) Reset() {
 	*x = Affinity{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13554,7 +13813,7 @@ func (x *Affinity) String() string {
 func (*Affinity) ProtoMessage() {}
 
 func (x *Affinity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13567,7 +13826,7 @@ func (x *Affinity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Affinity.ProtoReflect.Descriptor instead.
 func (*Affinity) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *Affinity) GetName() string {
@@ -13617,7 +13876,7 @@ type Saving struct {
 
 func (x *Saving) Reset() {
 	*x = Saving{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13629,7 +13888,7 @@ func (x *Saving) String() string {
 func (*Saving) ProtoMessage() {}
 
 func (x *Saving) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13642,7 +13901,7 @@ func (x *Saving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Saving.ProtoReflect.Descriptor instead.
 func (*Saving) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *Saving) GetId() uint64 {
@@ -13679,7 +13938,7 @@ type Control struct {
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13691,7 +13950,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13704,7 +13963,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *Control) GetId() uint64 {
@@ -13745,7 +14004,7 @@ type GroupControl struct {
 
 func (x *GroupControl) Reset() {
 	*x = GroupControl{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13757,7 +14016,7 @@ func (x *GroupControl) String() string {
 func (*GroupControl) ProtoMessage() {}
 
 func (x *GroupControl) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13770,7 +14029,7 @@ func (x *GroupControl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupControl.ProtoReflect.Descriptor instead.
 func (*GroupControl) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *GroupControl) GetName() string {
@@ -13799,7 +14058,7 @@ type GroupControlEnd struct {
 
 func (x *GroupControlEnd) Reset() {
 	*x = GroupControlEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13811,7 +14070,7 @@ func (x *GroupControlEnd) String() string {
 func (*GroupControlEnd) ProtoMessage() {}
 
 func (x *GroupControlEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13824,7 +14083,7 @@ func (x *GroupControlEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupControlEnd.ProtoReflect.Descriptor instead.
 func (*GroupControlEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *GroupControlEnd) GetName() string {
@@ -13866,7 +14125,7 @@ type GroupTags struct {
 
 func (x *GroupTags) Reset() {
 	*x = GroupTags{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13878,7 +14137,7 @@ func (x *GroupTags) String() string {
 func (*GroupTags) ProtoMessage() {}
 
 func (x *GroupTags) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13891,7 +14150,7 @@ func (x *GroupTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTags.ProtoReflect.Descriptor instead.
 func (*GroupTags) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *GroupTags) GetName() string {
@@ -13927,7 +14186,7 @@ type GuestInfo struct {
 
 func (x *GuestInfo) Reset() {
 	*x = GuestInfo{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13939,7 +14198,7 @@ func (x *GuestInfo) String() string {
 func (*GuestInfo) ProtoMessage() {}
 
 func (x *GuestInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13952,7 +14211,7 @@ func (x *GuestInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuestInfo.ProtoReflect.Descriptor instead.
 func (*GuestInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *GuestInfo) GetHostName() string {
@@ -13987,7 +14246,7 @@ type GroupGuest struct {
 
 func (x *GroupGuest) Reset() {
 	*x = GroupGuest{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13999,7 +14258,7 @@ func (x *GroupGuest) String() string {
 func (*GroupGuest) ProtoMessage() {}
 
 func (x *GroupGuest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14012,7 +14271,7 @@ func (x *GroupGuest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupGuest.ProtoReflect.Descriptor instead.
 func (*GroupGuest) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *GroupGuest) GetName() string {
@@ -14056,7 +14315,7 @@ type Shutdown struct {
 
 func (x *Shutdown) Reset() {
 	*x = Shutdown{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14068,7 +14327,7 @@ func (x *Shutdown) String() string {
 func (*Shutdown) ProtoMessage() {}
 
 func (x *Shutdown) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14081,7 +14340,7 @@ func (x *Shutdown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shutdown.ProtoReflect.Descriptor instead.
 func (*Shutdown) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *Shutdown) GetId() uint64 {
@@ -14172,7 +14431,7 @@ type ShutdownBegin struct {
 
 func (x *ShutdownBegin) Reset() {
 	*x = ShutdownBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14184,7 +14443,7 @@ func (x *ShutdownBegin) String() string {
 func (*ShutdownBegin) ProtoMessage() {}
 
 func (x *ShutdownBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14197,7 +14456,7 @@ func (x *ShutdownBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownBegin.ProtoReflect.Descriptor instead.
 func (*ShutdownBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ShutdownBegin) GetStop() bool {
@@ -14233,7 +14492,7 @@ type ShutdownHold struct {
 
 func (x *ShutdownHold) Reset() {
 	*x = ShutdownHold{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14245,7 +14504,7 @@ func (x *ShutdownHold) String() string {
 func (*ShutdownHold) ProtoMessage() {}
 
 func (x *ShutdownHold) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14258,7 +14517,7 @@ func (x *ShutdownHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownHold.ProtoReflect.Descriptor instead.
 func (*ShutdownHold) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ShutdownHold) GetId() uint64 {
@@ -14299,7 +14558,7 @@ type ShutdownAdvance struct {
 
 func (x *ShutdownAdvance) Reset() {
 	*x = ShutdownAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14311,7 +14570,7 @@ func (x *ShutdownAdvance) String() string {
 func (*ShutdownAdvance) ProtoMessage() {}
 
 func (x *ShutdownAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14324,7 +14583,7 @@ func (x *ShutdownAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownAdvance.ProtoReflect.Descriptor instead.
 func (*ShutdownAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ShutdownAdvance) GetId() uint64 {
@@ -14351,7 +14610,7 @@ type ShutdownNodeBack struct {
 
 func (x *ShutdownNodeBack) Reset() {
 	*x = ShutdownNodeBack{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14363,7 +14622,7 @@ func (x *ShutdownNodeBack) String() string {
 func (*ShutdownNodeBack) ProtoMessage() {}
 
 func (x *ShutdownNodeBack) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14376,7 +14635,7 @@ func (x *ShutdownNodeBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownNodeBack.ProtoReflect.Descriptor instead.
 func (*ShutdownNodeBack) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ShutdownNodeBack) GetId() uint64 {
@@ -14402,7 +14661,7 @@ type ShutdownCancel struct {
 
 func (x *ShutdownCancel) Reset() {
 	*x = ShutdownCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14414,7 +14673,7 @@ func (x *ShutdownCancel) String() string {
 func (*ShutdownCancel) ProtoMessage() {}
 
 func (x *ShutdownCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14427,7 +14686,7 @@ func (x *ShutdownCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownCancel.ProtoReflect.Descriptor instead.
 func (*ShutdownCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ShutdownCancel) GetByUps() uint64 {
@@ -14458,7 +14717,7 @@ type SavedState struct {
 
 func (x *SavedState) Reset() {
 	*x = SavedState{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14470,7 +14729,7 @@ func (x *SavedState) String() string {
 func (*SavedState) ProtoMessage() {}
 
 func (x *SavedState) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14483,7 +14742,7 @@ func (x *SavedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedState.ProtoReflect.Descriptor instead.
 func (*SavedState) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SavedState) GetId() uint64 {
@@ -14602,7 +14861,7 @@ type Checkpoints struct {
 
 func (x *Checkpoints) Reset() {
 	*x = Checkpoints{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14614,7 +14873,7 @@ func (x *Checkpoints) String() string {
 func (*Checkpoints) ProtoMessage() {}
 
 func (x *Checkpoints) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14627,7 +14886,7 @@ func (x *Checkpoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoints.ProtoReflect.Descriptor instead.
 func (*Checkpoints) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *Checkpoints) GetList() []*Checkpoint {
@@ -14796,7 +15055,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14808,7 +15067,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14821,7 +15080,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *Checkpoint) GetId() uint64 {
@@ -14912,7 +15171,7 @@ type CheckpointDisk struct {
 
 func (x *CheckpointDisk) Reset() {
 	*x = CheckpointDisk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14924,7 +15183,7 @@ func (x *CheckpointDisk) String() string {
 func (*CheckpointDisk) ProtoMessage() {}
 
 func (x *CheckpointDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14937,7 +15196,7 @@ func (x *CheckpointDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDisk.ProtoReflect.Descriptor instead.
 func (*CheckpointDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *CheckpointDisk) GetPath() string {
@@ -14980,7 +15239,7 @@ type CheckpointRequest struct {
 
 func (x *CheckpointRequest) Reset() {
 	*x = CheckpointRequest{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14992,7 +15251,7 @@ func (x *CheckpointRequest) String() string {
 func (*CheckpointRequest) ProtoMessage() {}
 
 func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15005,7 +15264,7 @@ func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *CheckpointRequest) GetId() uint64 {
@@ -15092,7 +15351,7 @@ type SavedBy struct {
 
 func (x *SavedBy) Reset() {
 	*x = SavedBy{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15104,7 +15363,7 @@ func (x *SavedBy) String() string {
 func (*SavedBy) ProtoMessage() {}
 
 func (x *SavedBy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15117,7 +15376,7 @@ func (x *SavedBy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedBy.ProtoReflect.Descriptor instead.
 func (*SavedBy) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *SavedBy) GetNode() string {
@@ -15220,7 +15479,7 @@ type StorageMove struct {
 
 func (x *StorageMove) Reset() {
 	*x = StorageMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15232,7 +15491,7 @@ func (x *StorageMove) String() string {
 func (*StorageMove) ProtoMessage() {}
 
 func (x *StorageMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15245,7 +15504,7 @@ func (x *StorageMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMove.ProtoReflect.Descriptor instead.
 func (*StorageMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *StorageMove) GetId() uint64 {
@@ -15351,7 +15610,7 @@ type Cards struct {
 
 func (x *Cards) Reset() {
 	*x = Cards{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15363,7 +15622,7 @@ func (x *Cards) String() string {
 func (*Cards) ProtoMessage() {}
 
 func (x *Cards) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15376,7 +15635,7 @@ func (x *Cards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cards.ProtoReflect.Descriptor instead.
 func (*Cards) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *Cards) GetNetworks() []string {
@@ -15415,7 +15674,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15427,7 +15686,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15440,7 +15699,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *GroupStatus) GetState() GroupState {
@@ -15551,7 +15810,7 @@ type MachineSize struct {
 
 func (x *MachineSize) Reset() {
 	*x = MachineSize{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15563,7 +15822,7 @@ func (x *MachineSize) String() string {
 func (*MachineSize) ProtoMessage() {}
 
 func (x *MachineSize) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15576,7 +15835,7 @@ func (x *MachineSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineSize.ProtoReflect.Descriptor instead.
 func (*MachineSize) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *MachineSize) GetMemoryMib() uint64 {
@@ -15650,7 +15909,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15662,7 +15921,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15675,7 +15934,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *Migration) GetId() uint64 {
@@ -15788,7 +16047,7 @@ type RecordSettings struct {
 
 func (x *RecordSettings) Reset() {
 	*x = RecordSettings{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15800,7 +16059,7 @@ func (x *RecordSettings) String() string {
 func (*RecordSettings) ProtoMessage() {}
 
 func (x *RecordSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15813,7 +16072,7 @@ func (x *RecordSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordSettings.ProtoReflect.Descriptor instead.
 func (*RecordSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *RecordSettings) GetKeepDays() uint32 {
@@ -15851,7 +16110,7 @@ type Syslog struct {
 
 func (x *Syslog) Reset() {
 	*x = Syslog{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15863,7 +16122,7 @@ func (x *Syslog) String() string {
 func (*Syslog) ProtoMessage() {}
 
 func (x *Syslog) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15876,7 +16135,7 @@ func (x *Syslog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Syslog.ProtoReflect.Descriptor instead.
 func (*Syslog) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *Syslog) GetServer() string {
@@ -15922,7 +16181,7 @@ type SyslogRemove struct {
 
 func (x *SyslogRemove) Reset() {
 	*x = SyslogRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15934,7 +16193,7 @@ func (x *SyslogRemove) String() string {
 func (*SyslogRemove) ProtoMessage() {}
 
 func (x *SyslogRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15947,7 +16206,7 @@ func (x *SyslogRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyslogRemove.ProtoReflect.Descriptor instead.
 func (*SyslogRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 type Event struct {
@@ -15968,7 +16227,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15980,7 +16239,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15993,7 +16252,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Event) GetId() uint64 {
@@ -16076,7 +16335,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16088,7 +16347,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16101,7 +16360,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *Applied) GetId() uint64 {
@@ -16130,7 +16389,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16142,7 +16401,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16155,7 +16414,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Result) GetCode() Code {
@@ -16293,6 +16552,7 @@ type Command struct {
 	//	*Command_DisarmLeft
 	//	*Command_Arm
 	//	*Command_NodeHeld
+	//	*Command_NodeSilence
 	//	*Command_GroupPolicySet
 	//	*Command_AffinitySet
 	//	*Command_AffinityRemove
@@ -16405,7 +16665,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16417,7 +16677,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16430,7 +16690,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *Command) GetId() uint64 {
@@ -17341,6 +17601,15 @@ func (x *Command) GetNodeHeld() *NodeHeld {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_NodeHeld); ok {
 			return x.NodeHeld
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetNodeSilence() *NodeSilence {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_NodeSilence); ok {
+			return x.NodeSilence
 		}
 	}
 	return nil
@@ -18679,6 +18948,10 @@ type Command_NodeHeld struct {
 	NodeHeld *NodeHeld `protobuf:"bytes,199,opt,name=node_held,json=nodeHeld,proto3,oneof"`
 }
 
+type Command_NodeSilence struct {
+	NodeSilence *NodeSilence `protobuf:"bytes,7000,opt,name=node_silence,json=nodeSilence,proto3,oneof"`
+}
+
 type Command_GroupPolicySet struct {
 	GroupPolicySet *GroupPolicySet `protobuf:"bytes,200,opt,name=group_policy_set,json=groupPolicySet,proto3,oneof"`
 }
@@ -19291,6 +19564,8 @@ func (*Command_Arm) isCommand_Kind() {}
 
 func (*Command_NodeHeld) isCommand_Kind() {}
 
+func (*Command_NodeSilence) isCommand_Kind() {}
+
 func (*Command_GroupPolicySet) isCommand_Kind() {}
 
 func (*Command_AffinitySet) isCommand_Kind() {}
@@ -19518,7 +19793,7 @@ type TaskBegin struct {
 
 func (x *TaskBegin) Reset() {
 	*x = TaskBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19530,7 +19805,7 @@ func (x *TaskBegin) String() string {
 func (*TaskBegin) ProtoMessage() {}
 
 func (x *TaskBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19543,7 +19818,7 @@ func (x *TaskBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskBegin.ProtoReflect.Descriptor instead.
 func (*TaskBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *TaskBegin) GetOperation() Operation {
@@ -19612,7 +19887,7 @@ type TaskCommit struct {
 
 func (x *TaskCommit) Reset() {
 	*x = TaskCommit{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19624,7 +19899,7 @@ func (x *TaskCommit) String() string {
 func (*TaskCommit) ProtoMessage() {}
 
 func (x *TaskCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19637,7 +19912,7 @@ func (x *TaskCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCommit.ProtoReflect.Descriptor instead.
 func (*TaskCommit) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *TaskCommit) GetId() uint64 {
@@ -19660,7 +19935,7 @@ type TaskEnd struct {
 
 func (x *TaskEnd) Reset() {
 	*x = TaskEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19672,7 +19947,7 @@ func (x *TaskEnd) String() string {
 func (*TaskEnd) ProtoMessage() {}
 
 func (x *TaskEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19685,7 +19960,7 @@ func (x *TaskEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskEnd.ProtoReflect.Descriptor instead.
 func (*TaskEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *TaskEnd) GetId() uint64 {
@@ -19726,7 +20001,7 @@ type TaskCancel struct {
 
 func (x *TaskCancel) Reset() {
 	*x = TaskCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19738,7 +20013,7 @@ func (x *TaskCancel) String() string {
 func (*TaskCancel) ProtoMessage() {}
 
 func (x *TaskCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19751,7 +20026,7 @@ func (x *TaskCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCancel.ProtoReflect.Descriptor instead.
 func (*TaskCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *TaskCancel) GetId() uint64 {
@@ -19778,7 +20053,7 @@ type TaskProgress struct {
 
 func (x *TaskProgress) Reset() {
 	*x = TaskProgress{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19790,7 +20065,7 @@ func (x *TaskProgress) String() string {
 func (*TaskProgress) ProtoMessage() {}
 
 func (x *TaskProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19803,7 +20078,7 @@ func (x *TaskProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskProgress.ProtoReflect.Descriptor instead.
 func (*TaskProgress) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *TaskProgress) GetTasks() []*TaskBytes {
@@ -19825,7 +20100,7 @@ type TaskBytes struct {
 
 func (x *TaskBytes) Reset() {
 	*x = TaskBytes{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19837,7 +20112,7 @@ func (x *TaskBytes) String() string {
 func (*TaskBytes) ProtoMessage() {}
 
 func (x *TaskBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19850,7 +20125,7 @@ func (x *TaskBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskBytes.ProtoReflect.Descriptor instead.
 func (*TaskBytes) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *TaskBytes) GetMachine() string {
@@ -19892,7 +20167,7 @@ type ReplicaYield struct {
 
 func (x *ReplicaYield) Reset() {
 	*x = ReplicaYield{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19904,7 +20179,7 @@ func (x *ReplicaYield) String() string {
 func (*ReplicaYield) ProtoMessage() {}
 
 func (x *ReplicaYield) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19917,7 +20192,7 @@ func (x *ReplicaYield) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaYield.ProtoReflect.Descriptor instead.
 func (*ReplicaYield) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ReplicaYield) GetMachine() string {
@@ -19943,7 +20218,7 @@ type LeftoverRemoved struct {
 
 func (x *LeftoverRemoved) Reset() {
 	*x = LeftoverRemoved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19955,7 +20230,7 @@ func (x *LeftoverRemoved) String() string {
 func (*LeftoverRemoved) ProtoMessage() {}
 
 func (x *LeftoverRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19968,7 +20243,7 @@ func (x *LeftoverRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftoverRemoved.ProtoReflect.Descriptor instead.
 func (*LeftoverRemoved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *LeftoverRemoved) GetMove() uint64 {
@@ -19988,7 +20263,7 @@ type NotifyAdd struct {
 
 func (x *NotifyAdd) Reset() {
 	*x = NotifyAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20000,7 +20275,7 @@ func (x *NotifyAdd) String() string {
 func (*NotifyAdd) ProtoMessage() {}
 
 func (x *NotifyAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20013,7 +20288,7 @@ func (x *NotifyAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyAdd.ProtoReflect.Descriptor instead.
 func (*NotifyAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *NotifyAdd) GetTarget() *NotifyTarget {
@@ -20032,7 +20307,7 @@ type NotifyRemove struct {
 
 func (x *NotifyRemove) Reset() {
 	*x = NotifyRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20044,7 +20319,7 @@ func (x *NotifyRemove) String() string {
 func (*NotifyRemove) ProtoMessage() {}
 
 func (x *NotifyRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20057,7 +20332,7 @@ func (x *NotifyRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyRemove.ProtoReflect.Descriptor instead.
 func (*NotifyRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *NotifyRemove) GetName() string {
@@ -20080,7 +20355,7 @@ type NotifyAdvance struct {
 
 func (x *NotifyAdvance) Reset() {
 	*x = NotifyAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20092,7 +20367,7 @@ func (x *NotifyAdvance) String() string {
 func (*NotifyAdvance) ProtoMessage() {}
 
 func (x *NotifyAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20105,7 +20380,7 @@ func (x *NotifyAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyAdvance.ProtoReflect.Descriptor instead.
 func (*NotifyAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *NotifyAdvance) GetName() string {
@@ -20146,7 +20421,7 @@ type NotifySet struct {
 
 func (x *NotifySet) Reset() {
 	*x = NotifySet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20158,7 +20433,7 @@ func (x *NotifySet) String() string {
 func (*NotifySet) ProtoMessage() {}
 
 func (x *NotifySet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20171,7 +20446,7 @@ func (x *NotifySet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifySet.ProtoReflect.Descriptor instead.
 func (*NotifySet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *NotifySet) GetTarget() *NotifyTarget {
@@ -20194,7 +20469,7 @@ type NotifyTried struct {
 
 func (x *NotifyTried) Reset() {
 	*x = NotifyTried{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20206,7 +20481,7 @@ func (x *NotifyTried) String() string {
 func (*NotifyTried) ProtoMessage() {}
 
 func (x *NotifyTried) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20219,7 +20494,7 @@ func (x *NotifyTried) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyTried.ProtoReflect.Descriptor instead.
 func (*NotifyTried) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{174}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *NotifyTried) GetName() string {
@@ -20262,7 +20537,7 @@ type BackupTargetSet struct {
 
 func (x *BackupTargetSet) Reset() {
 	*x = BackupTargetSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20274,7 +20549,7 @@ func (x *BackupTargetSet) String() string {
 func (*BackupTargetSet) ProtoMessage() {}
 
 func (x *BackupTargetSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20287,7 +20562,7 @@ func (x *BackupTargetSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetSet.ProtoReflect.Descriptor instead.
 func (*BackupTargetSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{175}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *BackupTargetSet) GetTarget() *BackupTarget {
@@ -20320,7 +20595,7 @@ type BackupTargetRemove struct {
 
 func (x *BackupTargetRemove) Reset() {
 	*x = BackupTargetRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20332,7 +20607,7 @@ func (x *BackupTargetRemove) String() string {
 func (*BackupTargetRemove) ProtoMessage() {}
 
 func (x *BackupTargetRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20345,7 +20620,7 @@ func (x *BackupTargetRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetRemove.ProtoReflect.Descriptor instead.
 func (*BackupTargetRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{176}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *BackupTargetRemove) GetName() string {
@@ -20365,7 +20640,7 @@ type BackupScheduleSet struct {
 
 func (x *BackupScheduleSet) Reset() {
 	*x = BackupScheduleSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20377,7 +20652,7 @@ func (x *BackupScheduleSet) String() string {
 func (*BackupScheduleSet) ProtoMessage() {}
 
 func (x *BackupScheduleSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20390,7 +20665,7 @@ func (x *BackupScheduleSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleSet.ProtoReflect.Descriptor instead.
 func (*BackupScheduleSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{177}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *BackupScheduleSet) GetSchedule() *BackupSchedule {
@@ -20409,7 +20684,7 @@ type BackupScheduleRemove struct {
 
 func (x *BackupScheduleRemove) Reset() {
 	*x = BackupScheduleRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20421,7 +20696,7 @@ func (x *BackupScheduleRemove) String() string {
 func (*BackupScheduleRemove) ProtoMessage() {}
 
 func (x *BackupScheduleRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20434,7 +20709,7 @@ func (x *BackupScheduleRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleRemove.ProtoReflect.Descriptor instead.
 func (*BackupScheduleRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{178}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *BackupScheduleRemove) GetName() string {
@@ -20459,7 +20734,7 @@ type BackupSlot struct {
 
 func (x *BackupSlot) Reset() {
 	*x = BackupSlot{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20471,7 +20746,7 @@ func (x *BackupSlot) String() string {
 func (*BackupSlot) ProtoMessage() {}
 
 func (x *BackupSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20484,7 +20759,7 @@ func (x *BackupSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSlot.ProtoReflect.Descriptor instead.
 func (*BackupSlot) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{179}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *BackupSlot) GetSchedule() string {
@@ -20533,7 +20808,7 @@ type BackupRun struct {
 
 func (x *BackupRun) Reset() {
 	*x = BackupRun{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20545,7 +20820,7 @@ func (x *BackupRun) String() string {
 func (*BackupRun) ProtoMessage() {}
 
 func (x *BackupRun) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20558,7 +20833,7 @@ func (x *BackupRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRun.ProtoReflect.Descriptor instead.
 func (*BackupRun) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{180}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *BackupRun) GetMachines() []string {
@@ -20585,7 +20860,7 @@ type BackupCancel struct {
 
 func (x *BackupCancel) Reset() {
 	*x = BackupCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20597,7 +20872,7 @@ func (x *BackupCancel) String() string {
 func (*BackupCancel) ProtoMessage() {}
 
 func (x *BackupCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20610,7 +20885,7 @@ func (x *BackupCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupCancel.ProtoReflect.Descriptor instead.
 func (*BackupCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{181}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *BackupCancel) GetMachine() string {
@@ -20641,7 +20916,7 @@ type BackupBegin struct {
 
 func (x *BackupBegin) Reset() {
 	*x = BackupBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20653,7 +20928,7 @@ func (x *BackupBegin) String() string {
 func (*BackupBegin) ProtoMessage() {}
 
 func (x *BackupBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20666,7 +20941,7 @@ func (x *BackupBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupBegin.ProtoReflect.Descriptor instead.
 func (*BackupBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{182}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *BackupBegin) GetMachine() string {
@@ -20720,7 +20995,7 @@ type BackupEnd struct {
 
 func (x *BackupEnd) Reset() {
 	*x = BackupEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20732,7 +21007,7 @@ func (x *BackupEnd) String() string {
 func (*BackupEnd) ProtoMessage() {}
 
 func (x *BackupEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20745,7 +21020,7 @@ func (x *BackupEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupEnd.ProtoReflect.Descriptor instead.
 func (*BackupEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{183}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *BackupEnd) GetMachine() string {
@@ -20811,7 +21086,7 @@ type BackupRead struct {
 
 func (x *BackupRead) Reset() {
 	*x = BackupRead{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20823,7 +21098,7 @@ func (x *BackupRead) String() string {
 func (*BackupRead) ProtoMessage() {}
 
 func (x *BackupRead) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20836,7 +21111,7 @@ func (x *BackupRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRead.ProtoReflect.Descriptor instead.
 func (*BackupRead) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{184}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *BackupRead) GetMachine() string {
@@ -20879,7 +21154,7 @@ type BackupChecked struct {
 
 func (x *BackupChecked) Reset() {
 	*x = BackupChecked{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20891,7 +21166,7 @@ func (x *BackupChecked) String() string {
 func (*BackupChecked) ProtoMessage() {}
 
 func (x *BackupChecked) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20904,7 +21179,7 @@ func (x *BackupChecked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChecked.ProtoReflect.Descriptor instead.
 func (*BackupChecked) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{185}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *BackupChecked) GetMachine() string {
@@ -20937,7 +21212,7 @@ type BackupReportingSet struct {
 
 func (x *BackupReportingSet) Reset() {
 	*x = BackupReportingSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20949,7 +21224,7 @@ func (x *BackupReportingSet) String() string {
 func (*BackupReportingSet) ProtoMessage() {}
 
 func (x *BackupReportingSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20962,7 +21237,7 @@ func (x *BackupReportingSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReportingSet.ProtoReflect.Descriptor instead.
 func (*BackupReportingSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{186}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *BackupReportingSet) GetReporting() *BackupReporting {
@@ -20986,7 +21261,7 @@ type BackupReport struct {
 
 func (x *BackupReport) Reset() {
 	*x = BackupReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20998,7 +21273,7 @@ func (x *BackupReport) String() string {
 func (*BackupReport) ProtoMessage() {}
 
 func (x *BackupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21011,7 +21286,7 @@ func (x *BackupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReport.ProtoReflect.Descriptor instead.
 func (*BackupReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{187}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *BackupReport) GetAfterMs() int64 {
@@ -21062,7 +21337,7 @@ type BackupLatest struct {
 
 func (x *BackupLatest) Reset() {
 	*x = BackupLatest{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21074,7 +21349,7 @@ func (x *BackupLatest) String() string {
 func (*BackupLatest) ProtoMessage() {}
 
 func (x *BackupLatest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21087,7 +21362,7 @@ func (x *BackupLatest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupLatest.ProtoReflect.Descriptor instead.
 func (*BackupLatest) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{188}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *BackupLatest) GetMachine() string {
@@ -21128,7 +21403,7 @@ type PeerInvite struct {
 
 func (x *PeerInvite) Reset() {
 	*x = PeerInvite{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21140,7 +21415,7 @@ func (x *PeerInvite) String() string {
 func (*PeerInvite) ProtoMessage() {}
 
 func (x *PeerInvite) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21153,7 +21428,7 @@ func (x *PeerInvite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerInvite.ProtoReflect.Descriptor instead.
 func (*PeerInvite) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{189}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *PeerInvite) GetInvitation() *Invitation {
@@ -21173,7 +21448,7 @@ type PeerAdd struct {
 
 func (x *PeerAdd) Reset() {
 	*x = PeerAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21185,7 +21460,7 @@ func (x *PeerAdd) String() string {
 func (*PeerAdd) ProtoMessage() {}
 
 func (x *PeerAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21198,7 +21473,7 @@ func (x *PeerAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAdd.ProtoReflect.Descriptor instead.
 func (*PeerAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{190}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *PeerAdd) GetPeer() *Peer {
@@ -21228,7 +21503,7 @@ type PeerMove struct {
 
 func (x *PeerMove) Reset() {
 	*x = PeerMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21240,7 +21515,7 @@ func (x *PeerMove) String() string {
 func (*PeerMove) ProtoMessage() {}
 
 func (x *PeerMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21253,7 +21528,7 @@ func (x *PeerMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerMove.ProtoReflect.Descriptor instead.
 func (*PeerMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{191}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *PeerMove) GetName() string {
@@ -21295,7 +21570,7 @@ type PeerSet struct {
 
 func (x *PeerSet) Reset() {
 	*x = PeerSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21307,7 +21582,7 @@ func (x *PeerSet) String() string {
 func (*PeerSet) ProtoMessage() {}
 
 func (x *PeerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21320,7 +21595,7 @@ func (x *PeerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSet.ProtoReflect.Descriptor instead.
 func (*PeerSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{192}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *PeerSet) GetName() string {
@@ -21353,7 +21628,7 @@ type PeerRemove struct {
 
 func (x *PeerRemove) Reset() {
 	*x = PeerRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21365,7 +21640,7 @@ func (x *PeerRemove) String() string {
 func (*PeerRemove) ProtoMessage() {}
 
 func (x *PeerRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21378,7 +21653,7 @@ func (x *PeerRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRemove.ProtoReflect.Descriptor instead.
 func (*PeerRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{193}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *PeerRemove) GetName() string {
@@ -21405,7 +21680,7 @@ type PeerHeard struct {
 
 func (x *PeerHeard) Reset() {
 	*x = PeerHeard{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21417,7 +21692,7 @@ func (x *PeerHeard) String() string {
 func (*PeerHeard) ProtoMessage() {}
 
 func (x *PeerHeard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21430,7 +21705,7 @@ func (x *PeerHeard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerHeard.ProtoReflect.Descriptor instead.
 func (*PeerHeard) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{194}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *PeerHeard) GetPeer() string {
@@ -21497,7 +21772,7 @@ type SiteAlive struct {
 
 func (x *SiteAlive) Reset() {
 	*x = SiteAlive{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21509,7 +21784,7 @@ func (x *SiteAlive) String() string {
 func (*SiteAlive) ProtoMessage() {}
 
 func (x *SiteAlive) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21522,7 +21797,7 @@ func (x *SiteAlive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteAlive.ProtoReflect.Descriptor instead.
 func (*SiteAlive) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{195}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{197}
 }
 
 type ReplicaEnable struct {
@@ -21538,7 +21813,7 @@ type ReplicaEnable struct {
 
 func (x *ReplicaEnable) Reset() {
 	*x = ReplicaEnable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21550,7 +21825,7 @@ func (x *ReplicaEnable) String() string {
 func (*ReplicaEnable) ProtoMessage() {}
 
 func (x *ReplicaEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21563,7 +21838,7 @@ func (x *ReplicaEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaEnable.ProtoReflect.Descriptor instead.
 func (*ReplicaEnable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{196}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *ReplicaEnable) GetMachine() string {
@@ -21610,7 +21885,7 @@ type ReplicaDisable struct {
 
 func (x *ReplicaDisable) Reset() {
 	*x = ReplicaDisable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21622,7 +21897,7 @@ func (x *ReplicaDisable) String() string {
 func (*ReplicaDisable) ProtoMessage() {}
 
 func (x *ReplicaDisable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21635,7 +21910,7 @@ func (x *ReplicaDisable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaDisable.ProtoReflect.Descriptor instead.
 func (*ReplicaDisable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{197}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *ReplicaDisable) GetMachine() string {
@@ -21655,7 +21930,7 @@ type ReplicaDue struct {
 
 func (x *ReplicaDue) Reset() {
 	*x = ReplicaDue{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21667,7 +21942,7 @@ func (x *ReplicaDue) String() string {
 func (*ReplicaDue) ProtoMessage() {}
 
 func (x *ReplicaDue) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21680,7 +21955,7 @@ func (x *ReplicaDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaDue.ProtoReflect.Descriptor instead.
 func (*ReplicaDue) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{198}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *ReplicaDue) GetMachine() string {
@@ -21699,7 +21974,7 @@ type ReplicaLate struct {
 
 func (x *ReplicaLate) Reset() {
 	*x = ReplicaLate{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21711,7 +21986,7 @@ func (x *ReplicaLate) String() string {
 func (*ReplicaLate) ProtoMessage() {}
 
 func (x *ReplicaLate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21724,7 +21999,7 @@ func (x *ReplicaLate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLate.ProtoReflect.Descriptor instead.
 func (*ReplicaLate) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{199}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *ReplicaLate) GetMachine() string {
@@ -21751,7 +22026,7 @@ type ReplicaReceive struct {
 
 func (x *ReplicaReceive) Reset() {
 	*x = ReplicaReceive{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21763,7 +22038,7 @@ func (x *ReplicaReceive) String() string {
 func (*ReplicaReceive) ProtoMessage() {}
 
 func (x *ReplicaReceive) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21776,7 +22051,7 @@ func (x *ReplicaReceive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReceive.ProtoReflect.Descriptor instead.
 func (*ReplicaReceive) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{200}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *ReplicaReceive) GetPeer() string {
@@ -21841,7 +22116,7 @@ type ReplicaLeave struct {
 
 func (x *ReplicaLeave) Reset() {
 	*x = ReplicaLeave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21853,7 +22128,7 @@ func (x *ReplicaLeave) String() string {
 func (*ReplicaLeave) ProtoMessage() {}
 
 func (x *ReplicaLeave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21866,7 +22141,7 @@ func (x *ReplicaLeave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLeave.ProtoReflect.Descriptor instead.
 func (*ReplicaLeave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{201}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ReplicaLeave) GetMachine() string {
@@ -21908,7 +22183,7 @@ type ReplicaTake struct {
 
 func (x *ReplicaTake) Reset() {
 	*x = ReplicaTake{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21920,7 +22195,7 @@ func (x *ReplicaTake) String() string {
 func (*ReplicaTake) ProtoMessage() {}
 
 func (x *ReplicaTake) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21933,7 +22208,7 @@ func (x *ReplicaTake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaTake.ProtoReflect.Descriptor instead.
 func (*ReplicaTake) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{202}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ReplicaTake) GetMachine() string {
@@ -21967,7 +22242,7 @@ type ReplicaRestore struct {
 
 func (x *ReplicaRestore) Reset() {
 	*x = ReplicaRestore{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21979,7 +22254,7 @@ func (x *ReplicaRestore) String() string {
 func (*ReplicaRestore) ProtoMessage() {}
 
 func (x *ReplicaRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21992,7 +22267,7 @@ func (x *ReplicaRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaRestore.ProtoReflect.Descriptor instead.
 func (*ReplicaRestore) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{203}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *ReplicaRestore) GetReplica() *Replica {
@@ -22013,7 +22288,7 @@ type AuthorityAdd struct {
 
 func (x *AuthorityAdd) Reset() {
 	*x = AuthorityAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22025,7 +22300,7 @@ func (x *AuthorityAdd) String() string {
 func (*AuthorityAdd) ProtoMessage() {}
 
 func (x *AuthorityAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22038,7 +22313,7 @@ func (x *AuthorityAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityAdd.ProtoReflect.Descriptor instead.
 func (*AuthorityAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{204}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *AuthorityAdd) GetCertificate() []byte {
@@ -22066,7 +22341,7 @@ type AuthorityAdvance struct {
 
 func (x *AuthorityAdvance) Reset() {
 	*x = AuthorityAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22078,7 +22353,7 @@ func (x *AuthorityAdvance) String() string {
 func (*AuthorityAdvance) ProtoMessage() {}
 
 func (x *AuthorityAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22091,7 +22366,7 @@ func (x *AuthorityAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityAdvance.ProtoReflect.Descriptor instead.
 func (*AuthorityAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{205}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *AuthorityAdvance) GetId() uint64 {
@@ -22120,7 +22395,7 @@ type AdministratorAdd struct {
 
 func (x *AdministratorAdd) Reset() {
 	*x = AdministratorAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22132,7 +22407,7 @@ func (x *AdministratorAdd) String() string {
 func (*AdministratorAdd) ProtoMessage() {}
 
 func (x *AdministratorAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22145,7 +22420,7 @@ func (x *AdministratorAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorAdd.ProtoReflect.Descriptor instead.
 func (*AdministratorAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{206}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *AdministratorAdd) GetAdministrator() *Administrator {
@@ -22172,7 +22447,7 @@ type AdministratorRemove struct {
 
 func (x *AdministratorRemove) Reset() {
 	*x = AdministratorRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22184,7 +22459,7 @@ func (x *AdministratorRemove) String() string {
 func (*AdministratorRemove) ProtoMessage() {}
 
 func (x *AdministratorRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22197,7 +22472,7 @@ func (x *AdministratorRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorRemove.ProtoReflect.Descriptor instead.
 func (*AdministratorRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{207}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *AdministratorRemove) GetUser() string {
@@ -22218,7 +22493,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22230,7 +22505,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22243,7 +22518,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{208}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *GossipKey) GetGeneration() uint64 {
@@ -22270,7 +22545,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22282,7 +22557,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22295,7 +22570,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{209}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *ClusterUpgrade) GetFormat() uint32 {
@@ -22314,7 +22589,7 @@ type NodeAdd struct {
 
 func (x *NodeAdd) Reset() {
 	*x = NodeAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22326,7 +22601,7 @@ func (x *NodeAdd) String() string {
 func (*NodeAdd) ProtoMessage() {}
 
 func (x *NodeAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22339,7 +22614,7 @@ func (x *NodeAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAdd.ProtoReflect.Descriptor instead.
 func (*NodeAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{210}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *NodeAdd) GetNode() *Node {
@@ -22358,7 +22633,7 @@ type NodeRemove struct {
 
 func (x *NodeRemove) Reset() {
 	*x = NodeRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22370,7 +22645,7 @@ func (x *NodeRemove) String() string {
 func (*NodeRemove) ProtoMessage() {}
 
 func (x *NodeRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22383,7 +22658,7 @@ func (x *NodeRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemove.ProtoReflect.Descriptor instead.
 func (*NodeRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{211}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *NodeRemove) GetNode() uint64 {
@@ -22403,7 +22678,7 @@ type NodeLeave struct {
 
 func (x *NodeLeave) Reset() {
 	*x = NodeLeave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22415,7 +22690,7 @@ func (x *NodeLeave) String() string {
 func (*NodeLeave) ProtoMessage() {}
 
 func (x *NodeLeave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22428,7 +22703,7 @@ func (x *NodeLeave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLeave.ProtoReflect.Descriptor instead.
 func (*NodeLeave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{212}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *NodeLeave) GetNode() uint64 {
@@ -22455,7 +22730,7 @@ type NodeSet struct {
 
 func (x *NodeSet) Reset() {
 	*x = NodeSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22467,7 +22742,7 @@ func (x *NodeSet) String() string {
 func (*NodeSet) ProtoMessage() {}
 
 func (x *NodeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22480,7 +22755,7 @@ func (x *NodeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSet.ProtoReflect.Descriptor instead.
 func (*NodeSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{213}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *NodeSet) GetNode() uint64 {
@@ -22509,14 +22784,15 @@ type NodeDown struct {
 	LedMs       int64                  `protobuf:"varint,211,opt,name=led_ms,json=ledMs,proto3" json:"led_ms,omitempty"`          // how long the leader had been leader
 	// Disks to which writes may still be in flight from a node that reported that it stopped.
 	Unsettled     []string `protobuf:"bytes,212,rep,name=unsettled,proto3" json:"unsettled,omitempty"`
-	Silent        bool     `protobuf:"varint,213,opt,name=silent,proto3" json:"silent,omitempty"` // the leader no longer hears the node; false if it is declared dead for another reason
+	Silent        bool     `protobuf:"varint,213,opt,name=silent,proto3" json:"silent,omitempty"`                            // the leader no longer hears the node; false if it is declared dead for another reason
+	ShutdownMs    int64    `protobuf:"varint,7000,opt,name=shutdown_ms,json=shutdownMs,proto3" json:"shutdown_ms,omitempty"` // as in Fence
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeDown) Reset() {
 	*x = NodeDown{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22528,7 +22804,7 @@ func (x *NodeDown) String() string {
 func (*NodeDown) ProtoMessage() {}
 
 func (x *NodeDown) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22541,7 +22817,7 @@ func (x *NodeDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDown.ProtoReflect.Descriptor instead.
 func (*NodeDown) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{214}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *NodeDown) GetNode() uint64 {
@@ -22614,6 +22890,13 @@ func (x *NodeDown) GetSilent() bool {
 	return false
 }
 
+func (x *NodeDown) GetShutdownMs() int64 {
+	if x != nil {
+		return x.ShutdownMs
+	}
+	return 0
+}
+
 type FenceProof struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -22625,7 +22908,7 @@ type FenceProof struct {
 
 func (x *FenceProof) Reset() {
 	*x = FenceProof{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22637,7 +22920,7 @@ func (x *FenceProof) String() string {
 func (*FenceProof) ProtoMessage() {}
 
 func (x *FenceProof) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22650,7 +22933,7 @@ func (x *FenceProof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceProof.ProtoReflect.Descriptor instead.
 func (*FenceProof) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{215}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *FenceProof) GetNode() uint64 {
@@ -22685,7 +22968,7 @@ type PowerSet struct {
 
 func (x *PowerSet) Reset() {
 	*x = PowerSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22697,7 +22980,7 @@ func (x *PowerSet) String() string {
 func (*PowerSet) ProtoMessage() {}
 
 func (x *PowerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22710,7 +22993,7 @@ func (x *PowerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerSet.ProtoReflect.Descriptor instead.
 func (*PowerSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{216}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *PowerSet) GetNode() uint64 {
@@ -22740,7 +23023,7 @@ type PowerCut struct {
 
 func (x *PowerCut) Reset() {
 	*x = PowerCut{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22752,7 +23035,7 @@ func (x *PowerCut) String() string {
 func (*PowerCut) ProtoMessage() {}
 
 func (x *PowerCut) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22765,7 +23048,7 @@ func (x *PowerCut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerCut.ProtoReflect.Descriptor instead.
 func (*PowerCut) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{217}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *PowerCut) GetNode() uint64 {
@@ -22809,7 +23092,7 @@ type PowerFailed struct {
 
 func (x *PowerFailed) Reset() {
 	*x = PowerFailed{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22821,7 +23104,7 @@ func (x *PowerFailed) String() string {
 func (*PowerFailed) ProtoMessage() {}
 
 func (x *PowerFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22834,7 +23117,7 @@ func (x *PowerFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerFailed.ProtoReflect.Descriptor instead.
 func (*PowerFailed) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{218}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *PowerFailed) GetNode() uint64 {
@@ -22876,7 +23159,7 @@ type PowerRestored struct {
 
 func (x *PowerRestored) Reset() {
 	*x = PowerRestored{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22888,7 +23171,7 @@ func (x *PowerRestored) String() string {
 func (*PowerRestored) ProtoMessage() {}
 
 func (x *PowerRestored) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22901,7 +23184,7 @@ func (x *PowerRestored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerRestored.ProtoReflect.Descriptor instead.
 func (*PowerRestored) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{219}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *PowerRestored) GetNode() uint64 {
@@ -22928,7 +23211,7 @@ type NodeUp struct {
 
 func (x *NodeUp) Reset() {
 	*x = NodeUp{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22940,7 +23223,7 @@ func (x *NodeUp) String() string {
 func (*NodeUp) ProtoMessage() {}
 
 func (x *NodeUp) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22953,7 +23236,7 @@ func (x *NodeUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeUp.ProtoReflect.Descriptor instead.
 func (*NodeUp) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{220}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *NodeUp) GetNode() uint64 {
@@ -22982,7 +23265,7 @@ type NodeReport struct {
 
 func (x *NodeReport) Reset() {
 	*x = NodeReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22994,7 +23277,7 @@ func (x *NodeReport) String() string {
 func (*NodeReport) ProtoMessage() {}
 
 func (x *NodeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23007,7 +23290,7 @@ func (x *NodeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReport.ProtoReflect.Descriptor instead.
 func (*NodeReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{221}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *NodeReport) GetNode() uint64 {
@@ -23047,7 +23330,7 @@ type DiskAdd struct {
 
 func (x *DiskAdd) Reset() {
 	*x = DiskAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23059,7 +23342,7 @@ func (x *DiskAdd) String() string {
 func (*DiskAdd) ProtoMessage() {}
 
 func (x *DiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23072,7 +23355,7 @@ func (x *DiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAdd.ProtoReflect.Descriptor instead.
 func (*DiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{222}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *DiskAdd) GetDisk() *Disk {
@@ -23094,7 +23377,7 @@ type DiskClaim struct {
 
 func (x *DiskClaim) Reset() {
 	*x = DiskClaim{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23106,7 +23389,7 @@ func (x *DiskClaim) String() string {
 func (*DiskClaim) ProtoMessage() {}
 
 func (x *DiskClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23119,7 +23402,7 @@ func (x *DiskClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskClaim.ProtoReflect.Descriptor instead.
 func (*DiskClaim) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{223}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *DiskClaim) GetDisk() string {
@@ -23152,7 +23435,7 @@ type PortalAdd struct {
 
 func (x *PortalAdd) Reset() {
 	*x = PortalAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23164,7 +23447,7 @@ func (x *PortalAdd) String() string {
 func (*PortalAdd) ProtoMessage() {}
 
 func (x *PortalAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23177,7 +23460,7 @@ func (x *PortalAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortalAdd.ProtoReflect.Descriptor instead.
 func (*PortalAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{224}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *PortalAdd) GetPortal() string {
@@ -23196,7 +23479,7 @@ type PortalRemove struct {
 
 func (x *PortalRemove) Reset() {
 	*x = PortalRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23208,7 +23491,7 @@ func (x *PortalRemove) String() string {
 func (*PortalRemove) ProtoMessage() {}
 
 func (x *PortalRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23221,7 +23504,7 @@ func (x *PortalRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortalRemove.ProtoReflect.Descriptor instead.
 func (*PortalRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{225}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *PortalRemove) GetPortal() string {
@@ -23240,7 +23523,7 @@ type DiskRemove struct {
 
 func (x *DiskRemove) Reset() {
 	*x = DiskRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23252,7 +23535,7 @@ func (x *DiskRemove) String() string {
 func (*DiskRemove) ProtoMessage() {}
 
 func (x *DiskRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23265,7 +23548,7 @@ func (x *DiskRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskRemove.ProtoReflect.Descriptor instead.
 func (*DiskRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{226}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *DiskRemove) GetDisk() string {
@@ -23289,7 +23572,7 @@ type QuorumSet struct {
 
 func (x *QuorumSet) Reset() {
 	*x = QuorumSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23301,7 +23584,7 @@ func (x *QuorumSet) String() string {
 func (*QuorumSet) ProtoMessage() {}
 
 func (x *QuorumSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23314,7 +23597,7 @@ func (x *QuorumSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSet.ProtoReflect.Descriptor instead.
 func (*QuorumSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{227}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *QuorumSet) GetMode() QuorumMode {
@@ -23370,7 +23653,7 @@ type WitnessHosted struct {
 
 func (x *WitnessHosted) Reset() {
 	*x = WitnessHosted{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23382,7 +23665,7 @@ func (x *WitnessHosted) String() string {
 func (*WitnessHosted) ProtoMessage() {}
 
 func (x *WitnessHosted) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23395,7 +23678,7 @@ func (x *WitnessHosted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessHosted.ProtoReflect.Descriptor instead.
 func (*WitnessHosted) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{228}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *WitnessHosted) GetNode() uint64 {
@@ -23428,7 +23711,7 @@ type WitnessDropped struct {
 
 func (x *WitnessDropped) Reset() {
 	*x = WitnessDropped{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23440,7 +23723,7 @@ func (x *WitnessDropped) String() string {
 func (*WitnessDropped) ProtoMessage() {}
 
 func (x *WitnessDropped) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23453,7 +23736,7 @@ func (x *WitnessDropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessDropped.ProtoReflect.Descriptor instead.
 func (*WitnessDropped) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{229}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *WitnessDropped) GetVoter() uint64 {
@@ -23472,7 +23755,7 @@ type CsvEnable struct {
 
 func (x *CsvEnable) Reset() {
 	*x = CsvEnable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23484,7 +23767,7 @@ func (x *CsvEnable) String() string {
 func (*CsvEnable) ProtoMessage() {}
 
 func (x *CsvEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23497,7 +23780,7 @@ func (x *CsvEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnable.ProtoReflect.Descriptor instead.
 func (*CsvEnable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{230}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *CsvEnable) GetEnabled() bool {
@@ -23522,7 +23805,7 @@ type VolumeAdd struct {
 
 func (x *VolumeAdd) Reset() {
 	*x = VolumeAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23534,7 +23817,7 @@ func (x *VolumeAdd) String() string {
 func (*VolumeAdd) ProtoMessage() {}
 
 func (x *VolumeAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23547,7 +23830,7 @@ func (x *VolumeAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeAdd.ProtoReflect.Descriptor instead.
 func (*VolumeAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{231}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *VolumeAdd) GetName() string {
@@ -23612,7 +23895,7 @@ type VolumeAssign struct {
 
 func (x *VolumeAssign) Reset() {
 	*x = VolumeAssign{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23624,7 +23907,7 @@ func (x *VolumeAssign) String() string {
 func (*VolumeAssign) ProtoMessage() {}
 
 func (x *VolumeAssign) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23637,7 +23920,7 @@ func (x *VolumeAssign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeAssign.ProtoReflect.Descriptor instead.
 func (*VolumeAssign) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{232}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *VolumeAssign) GetName() string {
@@ -23693,7 +23976,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23705,7 +23988,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23718,7 +24001,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{233}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *VolumeReport) GetName() string {
@@ -23805,7 +24088,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23817,7 +24100,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23830,7 +24113,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{234}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *VolumeMove) GetName() string {
@@ -23884,7 +24167,7 @@ type VolumeReleased struct {
 
 func (x *VolumeReleased) Reset() {
 	*x = VolumeReleased{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23896,7 +24179,7 @@ func (x *VolumeReleased) String() string {
 func (*VolumeReleased) ProtoMessage() {}
 
 func (x *VolumeReleased) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23909,7 +24192,7 @@ func (x *VolumeReleased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReleased.ProtoReflect.Descriptor instead.
 func (*VolumeReleased) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{235}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *VolumeReleased) GetName() string {
@@ -23960,7 +24243,7 @@ type VolumeMaintenance struct {
 
 func (x *VolumeMaintenance) Reset() {
 	*x = VolumeMaintenance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23972,7 +24255,7 @@ func (x *VolumeMaintenance) String() string {
 func (*VolumeMaintenance) ProtoMessage() {}
 
 func (x *VolumeMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23985,7 +24268,7 @@ func (x *VolumeMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMaintenance.ProtoReflect.Descriptor instead.
 func (*VolumeMaintenance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{236}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *VolumeMaintenance) GetName() string {
@@ -24027,7 +24310,7 @@ type VolumeRemove struct {
 
 func (x *VolumeRemove) Reset() {
 	*x = VolumeRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24039,7 +24322,7 @@ func (x *VolumeRemove) String() string {
 func (*VolumeRemove) ProtoMessage() {}
 
 func (x *VolumeRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24052,7 +24335,7 @@ func (x *VolumeRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRemove.ProtoReflect.Descriptor instead.
 func (*VolumeRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{237}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *VolumeRemove) GetName() string {
@@ -24079,7 +24362,7 @@ type VolumeRemoved struct {
 
 func (x *VolumeRemoved) Reset() {
 	*x = VolumeRemoved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24091,7 +24374,7 @@ func (x *VolumeRemoved) String() string {
 func (*VolumeRemoved) ProtoMessage() {}
 
 func (x *VolumeRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24104,7 +24387,7 @@ func (x *VolumeRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRemoved.ProtoReflect.Descriptor instead.
 func (*VolumeRemoved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{238}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *VolumeRemoved) GetName() string {
@@ -24131,7 +24414,7 @@ type VolumeSet struct {
 
 func (x *VolumeSet) Reset() {
 	*x = VolumeSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24143,7 +24426,7 @@ func (x *VolumeSet) String() string {
 func (*VolumeSet) ProtoMessage() {}
 
 func (x *VolumeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24156,7 +24439,7 @@ func (x *VolumeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSet.ProtoReflect.Descriptor instead.
 func (*VolumeSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{239}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *VolumeSet) GetName() string {
@@ -24186,7 +24469,7 @@ type VolumeUnmap struct {
 
 func (x *VolumeUnmap) Reset() {
 	*x = VolumeUnmap{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24198,7 +24481,7 @@ func (x *VolumeUnmap) String() string {
 func (*VolumeUnmap) ProtoMessage() {}
 
 func (x *VolumeUnmap) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24211,7 +24494,7 @@ func (x *VolumeUnmap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeUnmap.ProtoReflect.Descriptor instead.
 func (*VolumeUnmap) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{240}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *VolumeUnmap) GetName() string {
@@ -24255,7 +24538,7 @@ type VolumeGrown struct {
 
 func (x *VolumeGrown) Reset() {
 	*x = VolumeGrown{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24267,7 +24550,7 @@ func (x *VolumeGrown) String() string {
 func (*VolumeGrown) ProtoMessage() {}
 
 func (x *VolumeGrown) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24280,7 +24563,7 @@ func (x *VolumeGrown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeGrown.ProtoReflect.Descriptor instead.
 func (*VolumeGrown) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{241}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *VolumeGrown) GetName() string {
@@ -24322,7 +24605,7 @@ type GroupAdd struct {
 
 func (x *GroupAdd) Reset() {
 	*x = GroupAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24334,7 +24617,7 @@ func (x *GroupAdd) String() string {
 func (*GroupAdd) ProtoMessage() {}
 
 func (x *GroupAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24347,7 +24630,7 @@ func (x *GroupAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAdd.ProtoReflect.Descriptor instead.
 func (*GroupAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{242}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *GroupAdd) GetGroup() *Group {
@@ -24383,7 +24666,7 @@ type GroupPolicySet struct {
 
 func (x *GroupPolicySet) Reset() {
 	*x = GroupPolicySet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24395,7 +24678,7 @@ func (x *GroupPolicySet) String() string {
 func (*GroupPolicySet) ProtoMessage() {}
 
 func (x *GroupPolicySet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24408,7 +24691,7 @@ func (x *GroupPolicySet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPolicySet.ProtoReflect.Descriptor instead.
 func (*GroupPolicySet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{243}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *GroupPolicySet) GetName() string {
@@ -24447,7 +24730,7 @@ type ResourceSet struct {
 
 func (x *ResourceSet) Reset() {
 	*x = ResourceSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24459,7 +24742,7 @@ func (x *ResourceSet) String() string {
 func (*ResourceSet) ProtoMessage() {}
 
 func (x *ResourceSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24472,7 +24755,7 @@ func (x *ResourceSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSet.ProtoReflect.Descriptor instead.
 func (*ResourceSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{244}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *ResourceSet) GetGroup() string {
@@ -24520,7 +24803,7 @@ type ResourceRemove struct {
 
 func (x *ResourceRemove) Reset() {
 	*x = ResourceRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24532,7 +24815,7 @@ func (x *ResourceRemove) String() string {
 func (*ResourceRemove) ProtoMessage() {}
 
 func (x *ResourceRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24545,7 +24828,7 @@ func (x *ResourceRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemove.ProtoReflect.Descriptor instead.
 func (*ResourceRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{245}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *ResourceRemove) GetGroup() string {
@@ -24574,7 +24857,7 @@ type GroupHealth struct {
 
 func (x *GroupHealth) Reset() {
 	*x = GroupHealth{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24586,7 +24869,7 @@ func (x *GroupHealth) String() string {
 func (*GroupHealth) ProtoMessage() {}
 
 func (x *GroupHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24599,7 +24882,7 @@ func (x *GroupHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupHealth.ProtoReflect.Descriptor instead.
 func (*GroupHealth) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{246}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *GroupHealth) GetName() string {
@@ -24638,7 +24921,7 @@ type GroupAnswer struct {
 
 func (x *GroupAnswer) Reset() {
 	*x = GroupAnswer{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24650,7 +24933,7 @@ func (x *GroupAnswer) String() string {
 func (*GroupAnswer) ProtoMessage() {}
 
 func (x *GroupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24663,7 +24946,7 @@ func (x *GroupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAnswer.ProtoReflect.Descriptor instead.
 func (*GroupAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{247}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *GroupAnswer) GetName() string {
@@ -24718,7 +25001,7 @@ type AffinitySet struct {
 
 func (x *AffinitySet) Reset() {
 	*x = AffinitySet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24730,7 +25013,7 @@ func (x *AffinitySet) String() string {
 func (*AffinitySet) ProtoMessage() {}
 
 func (x *AffinitySet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24743,7 +25026,7 @@ func (x *AffinitySet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffinitySet.ProtoReflect.Descriptor instead.
 func (*AffinitySet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{248}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *AffinitySet) GetAffinity() *Affinity {
@@ -24762,7 +25045,7 @@ type AffinityRemove struct {
 
 func (x *AffinityRemove) Reset() {
 	*x = AffinityRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24774,7 +25057,7 @@ func (x *AffinityRemove) String() string {
 func (*AffinityRemove) ProtoMessage() {}
 
 func (x *AffinityRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24787,7 +25070,7 @@ func (x *AffinityRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffinityRemove.ProtoReflect.Descriptor instead.
 func (*AffinityRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{249}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *AffinityRemove) GetName() string {
@@ -24808,7 +25091,7 @@ type PlacementSet struct {
 
 func (x *PlacementSet) Reset() {
 	*x = PlacementSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24820,7 +25103,7 @@ func (x *PlacementSet) String() string {
 func (*PlacementSet) ProtoMessage() {}
 
 func (x *PlacementSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24833,7 +25116,7 @@ func (x *PlacementSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementSet.ProtoReflect.Descriptor instead.
 func (*PlacementSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{250}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *PlacementSet) GetSettings() *PlacementSettings {
@@ -24861,7 +25144,7 @@ type QuarantineEnd struct {
 
 func (x *QuarantineEnd) Reset() {
 	*x = QuarantineEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24873,7 +25156,7 @@ func (x *QuarantineEnd) String() string {
 func (*QuarantineEnd) ProtoMessage() {}
 
 func (x *QuarantineEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24886,7 +25169,7 @@ func (x *QuarantineEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineEnd.ProtoReflect.Descriptor instead.
 func (*QuarantineEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{251}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *QuarantineEnd) GetNode() uint64 {
@@ -24914,7 +25197,7 @@ type BalanceSet struct {
 
 func (x *BalanceSet) Reset() {
 	*x = BalanceSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24926,7 +25209,7 @@ func (x *BalanceSet) String() string {
 func (*BalanceSet) ProtoMessage() {}
 
 func (x *BalanceSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24939,7 +25222,7 @@ func (x *BalanceSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceSet.ProtoReflect.Descriptor instead.
 func (*BalanceSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{252}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *BalanceSet) GetSettings() *BalanceSettings {
@@ -24967,7 +25250,7 @@ type NodeClassify struct {
 
 func (x *NodeClassify) Reset() {
 	*x = NodeClassify{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24979,7 +25262,7 @@ func (x *NodeClassify) String() string {
 func (*NodeClassify) ProtoMessage() {}
 
 func (x *NodeClassify) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24992,7 +25275,7 @@ func (x *NodeClassify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeClassify.ProtoReflect.Descriptor instead.
 func (*NodeClassify) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{253}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *NodeClassify) GetNode() uint64 {
@@ -25019,7 +25302,7 @@ type UpdateStart struct {
 
 func (x *UpdateStart) Reset() {
 	*x = UpdateStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25031,7 +25314,7 @@ func (x *UpdateStart) String() string {
 func (*UpdateStart) ProtoMessage() {}
 
 func (x *UpdateStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25044,7 +25327,7 @@ func (x *UpdateStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStart.ProtoReflect.Descriptor instead.
 func (*UpdateStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{254}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *UpdateStart) GetUpdate() *Update {
@@ -25066,7 +25349,7 @@ type UpdateAdvance struct {
 
 func (x *UpdateAdvance) Reset() {
 	*x = UpdateAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25078,7 +25361,7 @@ func (x *UpdateAdvance) String() string {
 func (*UpdateAdvance) ProtoMessage() {}
 
 func (x *UpdateAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25091,7 +25374,7 @@ func (x *UpdateAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAdvance.ProtoReflect.Descriptor instead.
 func (*UpdateAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{255}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *UpdateAdvance) GetId() uint64 {
@@ -25129,7 +25412,7 @@ type UpdateEnd struct {
 
 func (x *UpdateEnd) Reset() {
 	*x = UpdateEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25141,7 +25424,7 @@ func (x *UpdateEnd) String() string {
 func (*UpdateEnd) ProtoMessage() {}
 
 func (x *UpdateEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25154,7 +25437,7 @@ func (x *UpdateEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateEnd.ProtoReflect.Descriptor instead.
 func (*UpdateEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{256}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *UpdateEnd) GetId() uint64 {
@@ -25202,7 +25485,7 @@ type UpdateResume struct {
 
 func (x *UpdateResume) Reset() {
 	*x = UpdateResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25214,7 +25497,7 @@ func (x *UpdateResume) String() string {
 func (*UpdateResume) ProtoMessage() {}
 
 func (x *UpdateResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25227,7 +25510,7 @@ func (x *UpdateResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateResume.ProtoReflect.Descriptor instead.
 func (*UpdateResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{257}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *UpdateResume) GetSkip() bool {
@@ -25251,7 +25534,7 @@ type UpdateBegun struct {
 
 func (x *UpdateBegun) Reset() {
 	*x = UpdateBegun{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25263,7 +25546,7 @@ func (x *UpdateBegun) String() string {
 func (*UpdateBegun) ProtoMessage() {}
 
 func (x *UpdateBegun) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25276,7 +25559,7 @@ func (x *UpdateBegun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateBegun.ProtoReflect.Descriptor instead.
 func (*UpdateBegun) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{258}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *UpdateBegun) GetId() uint64 {
@@ -25328,7 +25611,7 @@ type UpdateProved struct {
 
 func (x *UpdateProved) Reset() {
 	*x = UpdateProved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25340,7 +25623,7 @@ func (x *UpdateProved) String() string {
 func (*UpdateProved) ProtoMessage() {}
 
 func (x *UpdateProved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25353,7 +25636,7 @@ func (x *UpdateProved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateProved.ProtoReflect.Descriptor instead.
 func (*UpdateProved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{259}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *UpdateProved) GetId() uint64 {
@@ -25401,7 +25684,7 @@ type NetworkPlanSet struct {
 
 func (x *NetworkPlanSet) Reset() {
 	*x = NetworkPlanSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25413,7 +25696,7 @@ func (x *NetworkPlanSet) String() string {
 func (*NetworkPlanSet) ProtoMessage() {}
 
 func (x *NetworkPlanSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25426,7 +25709,7 @@ func (x *NetworkPlanSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkPlanSet.ProtoReflect.Descriptor instead.
 func (*NetworkPlanSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{260}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *NetworkPlanSet) GetPlan() *netplanpb.NetworkPlan {
@@ -25452,7 +25735,7 @@ type UpdateRan struct {
 
 func (x *UpdateRan) Reset() {
 	*x = UpdateRan{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25464,7 +25747,7 @@ func (x *UpdateRan) String() string {
 func (*UpdateRan) ProtoMessage() {}
 
 func (x *UpdateRan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25477,7 +25760,7 @@ func (x *UpdateRan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRan.ProtoReflect.Descriptor instead.
 func (*UpdateRan) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{261}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *UpdateRan) GetId() uint64 {
@@ -25539,7 +25822,7 @@ type RoomReport struct {
 
 func (x *RoomReport) Reset() {
 	*x = RoomReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25551,7 +25834,7 @@ func (x *RoomReport) String() string {
 func (*RoomReport) ProtoMessage() {}
 
 func (x *RoomReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25564,7 +25847,7 @@ func (x *RoomReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomReport.ProtoReflect.Descriptor instead.
 func (*RoomReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{262}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *RoomReport) GetShortages() []*Shortage {
@@ -25585,7 +25868,7 @@ type GroupRemove struct {
 
 func (x *GroupRemove) Reset() {
 	*x = GroupRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25597,7 +25880,7 @@ func (x *GroupRemove) String() string {
 func (*GroupRemove) ProtoMessage() {}
 
 func (x *GroupRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25610,7 +25893,7 @@ func (x *GroupRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupRemove.ProtoReflect.Descriptor instead.
 func (*GroupRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{263}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *GroupRemove) GetName() string {
@@ -25648,7 +25931,7 @@ type GroupDesire struct {
 
 func (x *GroupDesire) Reset() {
 	*x = GroupDesire{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25660,7 +25943,7 @@ func (x *GroupDesire) String() string {
 func (*GroupDesire) ProtoMessage() {}
 
 func (x *GroupDesire) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25673,7 +25956,7 @@ func (x *GroupDesire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDesire.ProtoReflect.Descriptor instead.
 func (*GroupDesire) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{264}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *GroupDesire) GetName() string {
@@ -25731,7 +26014,7 @@ type GroupAssign struct {
 
 func (x *GroupAssign) Reset() {
 	*x = GroupAssign{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25743,7 +26026,7 @@ func (x *GroupAssign) String() string {
 func (*GroupAssign) ProtoMessage() {}
 
 func (x *GroupAssign) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25756,7 +26039,7 @@ func (x *GroupAssign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAssign.ProtoReflect.Descriptor instead.
 func (*GroupAssign) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{265}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *GroupAssign) GetName() string {
@@ -25807,7 +26090,7 @@ type GroupReport struct {
 
 func (x *GroupReport) Reset() {
 	*x = GroupReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25819,7 +26102,7 @@ func (x *GroupReport) String() string {
 func (*GroupReport) ProtoMessage() {}
 
 func (x *GroupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25832,7 +26115,7 @@ func (x *GroupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReport.ProtoReflect.Descriptor instead.
 func (*GroupReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{266}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *GroupReport) GetName() string {
@@ -25881,7 +26164,7 @@ type GroupSave struct {
 
 func (x *GroupSave) Reset() {
 	*x = GroupSave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25893,7 +26176,7 @@ func (x *GroupSave) String() string {
 func (*GroupSave) ProtoMessage() {}
 
 func (x *GroupSave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25906,7 +26189,7 @@ func (x *GroupSave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSave.ProtoReflect.Descriptor instead.
 func (*GroupSave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{267}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *GroupSave) GetName() string {
@@ -25940,7 +26223,7 @@ type GroupSaved struct {
 
 func (x *GroupSaved) Reset() {
 	*x = GroupSaved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25952,7 +26235,7 @@ func (x *GroupSaved) String() string {
 func (*GroupSaved) ProtoMessage() {}
 
 func (x *GroupSaved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25965,7 +26248,7 @@ func (x *GroupSaved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSaved.ProtoReflect.Descriptor instead.
 func (*GroupSaved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{268}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *GroupSaved) GetName() string {
@@ -26030,7 +26313,7 @@ type GroupSaveEnd struct {
 
 func (x *GroupSaveEnd) Reset() {
 	*x = GroupSaveEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26042,7 +26325,7 @@ func (x *GroupSaveEnd) String() string {
 func (*GroupSaveEnd) ProtoMessage() {}
 
 func (x *GroupSaveEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26055,7 +26338,7 @@ func (x *GroupSaveEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSaveEnd.ProtoReflect.Descriptor instead.
 func (*GroupSaveEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{269}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *GroupSaveEnd) GetName() string {
@@ -26101,7 +26384,7 @@ type GroupResume struct {
 
 func (x *GroupResume) Reset() {
 	*x = GroupResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26113,7 +26396,7 @@ func (x *GroupResume) String() string {
 func (*GroupResume) ProtoMessage() {}
 
 func (x *GroupResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26126,7 +26409,7 @@ func (x *GroupResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupResume.ProtoReflect.Descriptor instead.
 func (*GroupResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{270}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *GroupResume) GetName() string {
@@ -26174,7 +26457,7 @@ type GroupDiscard struct {
 
 func (x *GroupDiscard) Reset() {
 	*x = GroupDiscard{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[271]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26186,7 +26469,7 @@ func (x *GroupDiscard) String() string {
 func (*GroupDiscard) ProtoMessage() {}
 
 func (x *GroupDiscard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[271]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26199,7 +26482,7 @@ func (x *GroupDiscard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDiscard.ProtoReflect.Descriptor instead.
 func (*GroupDiscard) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{271}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *GroupDiscard) GetName() string {
@@ -26221,7 +26504,7 @@ type CheckpointCreate struct {
 
 func (x *CheckpointCreate) Reset() {
 	*x = CheckpointCreate{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[272]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26233,7 +26516,7 @@ func (x *CheckpointCreate) String() string {
 func (*CheckpointCreate) ProtoMessage() {}
 
 func (x *CheckpointCreate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[272]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26246,7 +26529,7 @@ func (x *CheckpointCreate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointCreate.ProtoReflect.Descriptor instead.
 func (*CheckpointCreate) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{272}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *CheckpointCreate) GetGroup() string {
@@ -26291,7 +26574,7 @@ type CheckpointRevert struct {
 
 func (x *CheckpointRevert) Reset() {
 	*x = CheckpointRevert{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[273]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26303,7 +26586,7 @@ func (x *CheckpointRevert) String() string {
 func (*CheckpointRevert) ProtoMessage() {}
 
 func (x *CheckpointRevert) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[273]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26316,7 +26599,7 @@ func (x *CheckpointRevert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevert.ProtoReflect.Descriptor instead.
 func (*CheckpointRevert) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{273}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *CheckpointRevert) GetGroup() string {
@@ -26365,7 +26648,7 @@ type CheckpointRename struct {
 
 func (x *CheckpointRename) Reset() {
 	*x = CheckpointRename{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[274]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26377,7 +26660,7 @@ func (x *CheckpointRename) String() string {
 func (*CheckpointRename) ProtoMessage() {}
 
 func (x *CheckpointRename) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[274]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26390,7 +26673,7 @@ func (x *CheckpointRename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRename.ProtoReflect.Descriptor instead.
 func (*CheckpointRename) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{274}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *CheckpointRename) GetGroup() string {
@@ -26424,7 +26707,7 @@ type CheckpointDelete struct {
 
 func (x *CheckpointDelete) Reset() {
 	*x = CheckpointDelete{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[275]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26436,7 +26719,7 @@ func (x *CheckpointDelete) String() string {
 func (*CheckpointDelete) ProtoMessage() {}
 
 func (x *CheckpointDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[275]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26449,7 +26732,7 @@ func (x *CheckpointDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDelete.ProtoReflect.Descriptor instead.
 func (*CheckpointDelete) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{275}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *CheckpointDelete) GetGroup() string {
@@ -26478,7 +26761,7 @@ type CheckpointsBegin struct {
 
 func (x *CheckpointsBegin) Reset() {
 	*x = CheckpointsBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[276]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26490,7 +26773,7 @@ func (x *CheckpointsBegin) String() string {
 func (*CheckpointsBegin) ProtoMessage() {}
 
 func (x *CheckpointsBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[276]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26503,7 +26786,7 @@ func (x *CheckpointsBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsBegin.ProtoReflect.Descriptor instead.
 func (*CheckpointsBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{276}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *CheckpointsBegin) GetGroup() string {
@@ -26538,7 +26821,7 @@ type CheckpointsStep struct {
 
 func (x *CheckpointsStep) Reset() {
 	*x = CheckpointsStep{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[277]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26550,7 +26833,7 @@ func (x *CheckpointsStep) String() string {
 func (*CheckpointsStep) ProtoMessage() {}
 
 func (x *CheckpointsStep) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[277]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26563,7 +26846,7 @@ func (x *CheckpointsStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsStep.ProtoReflect.Descriptor instead.
 func (*CheckpointsStep) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{277}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *CheckpointsStep) GetGroup() string {
@@ -26662,7 +26945,7 @@ type LayerMade struct {
 
 func (x *LayerMade) Reset() {
 	*x = LayerMade{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[278]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26674,7 +26957,7 @@ func (x *LayerMade) String() string {
 func (*LayerMade) ProtoMessage() {}
 
 func (x *LayerMade) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[278]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26687,7 +26970,7 @@ func (x *LayerMade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayerMade.ProtoReflect.Descriptor instead.
 func (*LayerMade) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{278}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *LayerMade) GetRequest() uint64 {
@@ -26716,7 +26999,7 @@ type CheckpointTaken struct {
 
 func (x *CheckpointTaken) Reset() {
 	*x = CheckpointTaken{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[279]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26728,7 +27011,7 @@ func (x *CheckpointTaken) String() string {
 func (*CheckpointTaken) ProtoMessage() {}
 
 func (x *CheckpointTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[279]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26741,7 +27024,7 @@ func (x *CheckpointTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointTaken.ProtoReflect.Descriptor instead.
 func (*CheckpointTaken) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{279}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *CheckpointTaken) GetId() uint64 {
@@ -26782,7 +27065,7 @@ type CheckpointsEnd struct {
 
 func (x *CheckpointsEnd) Reset() {
 	*x = CheckpointsEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[280]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26794,7 +27077,7 @@ func (x *CheckpointsEnd) String() string {
 func (*CheckpointsEnd) ProtoMessage() {}
 
 func (x *CheckpointsEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[280]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26807,7 +27090,7 @@ func (x *CheckpointsEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsEnd.ProtoReflect.Descriptor instead.
 func (*CheckpointsEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{280}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *CheckpointsEnd) GetGroup() string {
@@ -26872,7 +27155,7 @@ type CheckpointsAdopt struct {
 
 func (x *CheckpointsAdopt) Reset() {
 	*x = CheckpointsAdopt{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[281]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26884,7 +27167,7 @@ func (x *CheckpointsAdopt) String() string {
 func (*CheckpointsAdopt) ProtoMessage() {}
 
 func (x *CheckpointsAdopt) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[281]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26897,7 +27180,7 @@ func (x *CheckpointsAdopt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsAdopt.ProtoReflect.Descriptor instead.
 func (*CheckpointsAdopt) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{281}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *CheckpointsAdopt) GetGroup() string {
@@ -26934,7 +27217,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26946,7 +27229,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26959,7 +27242,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{282}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *Fill) GetId() uint64 {
@@ -27004,7 +27287,7 @@ type FillSource struct {
 
 func (x *FillSource) Reset() {
 	*x = FillSource{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[283]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27016,7 +27299,7 @@ func (x *FillSource) String() string {
 func (*FillSource) ProtoMessage() {}
 
 func (x *FillSource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[283]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27029,7 +27312,7 @@ func (x *FillSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillSource.ProtoReflect.Descriptor instead.
 func (*FillSource) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{283}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *FillSource) GetTarget() string {
@@ -27080,7 +27363,7 @@ type EstateSource struct {
 
 func (x *EstateSource) Reset() {
 	*x = EstateSource{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[284]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27092,7 +27375,7 @@ func (x *EstateSource) String() string {
 func (*EstateSource) ProtoMessage() {}
 
 func (x *EstateSource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[284]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27105,7 +27388,7 @@ func (x *EstateSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateSource.ProtoReflect.Descriptor instead.
 func (*EstateSource) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{284}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *EstateSource) GetName() string {
@@ -27150,7 +27433,7 @@ type EstateAccess struct {
 
 func (x *EstateAccess) Reset() {
 	*x = EstateAccess{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[285]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27162,7 +27445,7 @@ func (x *EstateAccess) String() string {
 func (*EstateAccess) ProtoMessage() {}
 
 func (x *EstateAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[285]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27175,7 +27458,7 @@ func (x *EstateAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateAccess.ProtoReflect.Descriptor instead.
 func (*EstateAccess) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{285}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *EstateAccess) GetAddress() string {
@@ -27230,7 +27513,7 @@ type EstateChoice struct {
 
 func (x *EstateChoice) Reset() {
 	*x = EstateChoice{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[286]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27242,7 +27525,7 @@ func (x *EstateChoice) String() string {
 func (*EstateChoice) ProtoMessage() {}
 
 func (x *EstateChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[286]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27255,7 +27538,7 @@ func (x *EstateChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateChoice.ProtoReflect.Descriptor instead.
 func (*EstateChoice) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{286}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *EstateChoice) GetName() string {
@@ -27335,7 +27618,7 @@ type EstateImport struct {
 
 func (x *EstateImport) Reset() {
 	*x = EstateImport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[287]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27347,7 +27630,7 @@ func (x *EstateImport) String() string {
 func (*EstateImport) ProtoMessage() {}
 
 func (x *EstateImport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[287]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27360,7 +27643,7 @@ func (x *EstateImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateImport.ProtoReflect.Descriptor instead.
 func (*EstateImport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{287}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *EstateImport) GetSource() string {
@@ -27469,7 +27752,7 @@ type EstateItem struct {
 
 func (x *EstateItem) Reset() {
 	*x = EstateItem{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[288]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27481,7 +27764,7 @@ func (x *EstateItem) String() string {
 func (*EstateItem) ProtoMessage() {}
 
 func (x *EstateItem) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[288]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27494,7 +27777,7 @@ func (x *EstateItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateItem.ProtoReflect.Descriptor instead.
 func (*EstateItem) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{288}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *EstateItem) GetId() string {
@@ -27599,7 +27882,7 @@ type EstateNetwork struct {
 
 func (x *EstateNetwork) Reset() {
 	*x = EstateNetwork{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[289]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27611,7 +27894,7 @@ func (x *EstateNetwork) String() string {
 func (*EstateNetwork) ProtoMessage() {}
 
 func (x *EstateNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[289]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27624,7 +27907,7 @@ func (x *EstateNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateNetwork.ProtoReflect.Descriptor instead.
 func (*EstateNetwork) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{289}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *EstateNetwork) GetFrom() string {
@@ -27659,7 +27942,7 @@ type EstateSourceSet struct {
 
 func (x *EstateSourceSet) Reset() {
 	*x = EstateSourceSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[290]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27671,7 +27954,7 @@ func (x *EstateSourceSet) String() string {
 func (*EstateSourceSet) ProtoMessage() {}
 
 func (x *EstateSourceSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[290]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27684,7 +27967,7 @@ func (x *EstateSourceSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateSourceSet.ProtoReflect.Descriptor instead.
 func (*EstateSourceSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{290}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *EstateSourceSet) GetName() string {
@@ -27717,7 +28000,7 @@ type EstateSourceRemove struct {
 
 func (x *EstateSourceRemove) Reset() {
 	*x = EstateSourceRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[291]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27729,7 +28012,7 @@ func (x *EstateSourceRemove) String() string {
 func (*EstateSourceRemove) ProtoMessage() {}
 
 func (x *EstateSourceRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[291]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27742,7 +28025,7 @@ func (x *EstateSourceRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateSourceRemove.ProtoReflect.Descriptor instead.
 func (*EstateSourceRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{291}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *EstateSourceRemove) GetName() string {
@@ -27764,7 +28047,7 @@ type EstateChoose struct {
 
 func (x *EstateChoose) Reset() {
 	*x = EstateChoose{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[292]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27776,7 +28059,7 @@ func (x *EstateChoose) String() string {
 func (*EstateChoose) ProtoMessage() {}
 
 func (x *EstateChoose) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[292]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27789,7 +28072,7 @@ func (x *EstateChoose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateChoose.ProtoReflect.Descriptor instead.
 func (*EstateChoose) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{292}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *EstateChoose) GetSource() string {
@@ -27829,7 +28112,7 @@ type EstateStep struct {
 
 func (x *EstateStep) Reset() {
 	*x = EstateStep{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[293]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27841,7 +28124,7 @@ func (x *EstateStep) String() string {
 func (*EstateStep) ProtoMessage() {}
 
 func (x *EstateStep) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[293]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27854,7 +28137,7 @@ func (x *EstateStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateStep.ProtoReflect.Descriptor instead.
 func (*EstateStep) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{293}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *EstateStep) GetTask() uint64 {
@@ -27917,7 +28200,7 @@ type EstateEnd struct {
 
 func (x *EstateEnd) Reset() {
 	*x = EstateEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[294]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27929,7 +28212,7 @@ func (x *EstateEnd) String() string {
 func (*EstateEnd) ProtoMessage() {}
 
 func (x *EstateEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[294]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27942,7 +28225,7 @@ func (x *EstateEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateEnd.ProtoReflect.Descriptor instead.
 func (*EstateEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{294}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *EstateEnd) GetTask() uint64 {
@@ -27979,7 +28262,7 @@ type ImportSource struct {
 
 func (x *ImportSource) Reset() {
 	*x = ImportSource{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[295]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27991,7 +28274,7 @@ func (x *ImportSource) String() string {
 func (*ImportSource) ProtoMessage() {}
 
 func (x *ImportSource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[295]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28004,7 +28287,7 @@ func (x *ImportSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSource.ProtoReflect.Descriptor instead.
 func (*ImportSource) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{295}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *ImportSource) GetNode() uint64 {
@@ -28051,7 +28334,7 @@ type ImportImage struct {
 
 func (x *ImportImage) Reset() {
 	*x = ImportImage{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[296]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28063,7 +28346,7 @@ func (x *ImportImage) String() string {
 func (*ImportImage) ProtoMessage() {}
 
 func (x *ImportImage) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[296]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28076,7 +28359,7 @@ func (x *ImportImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportImage.ProtoReflect.Descriptor instead.
 func (*ImportImage) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{296}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *ImportImage) GetPath() string {
@@ -28150,7 +28433,7 @@ type FillProgress struct {
 
 func (x *FillProgress) Reset() {
 	*x = FillProgress{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[297]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28162,7 +28445,7 @@ func (x *FillProgress) String() string {
 func (*FillProgress) ProtoMessage() {}
 
 func (x *FillProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[297]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28175,7 +28458,7 @@ func (x *FillProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillProgress.ProtoReflect.Descriptor instead.
 func (*FillProgress) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{297}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *FillProgress) GetPosition() int64 {
@@ -28240,7 +28523,7 @@ type FillReport struct {
 
 func (x *FillReport) Reset() {
 	*x = FillReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[298]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28252,7 +28535,7 @@ func (x *FillReport) String() string {
 func (*FillReport) ProtoMessage() {}
 
 func (x *FillReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[298]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28265,7 +28548,7 @@ func (x *FillReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillReport.ProtoReflect.Descriptor instead.
 func (*FillReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{298}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{300}
 }
 
 func (x *FillReport) GetGroup() string {
@@ -28308,7 +28591,7 @@ type CheckpointsWarn struct {
 
 func (x *CheckpointsWarn) Reset() {
 	*x = CheckpointsWarn{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[299]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28320,7 +28603,7 @@ func (x *CheckpointsWarn) String() string {
 func (*CheckpointsWarn) ProtoMessage() {}
 
 func (x *CheckpointsWarn) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[299]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28333,7 +28616,7 @@ func (x *CheckpointsWarn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsWarn.ProtoReflect.Descriptor instead.
 func (*CheckpointsWarn) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{299}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *CheckpointsWarn) GetGroup() string {
@@ -28368,7 +28651,7 @@ type GroupRename struct {
 
 func (x *GroupRename) Reset() {
 	*x = GroupRename{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[300]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28380,7 +28663,7 @@ func (x *GroupRename) String() string {
 func (*GroupRename) ProtoMessage() {}
 
 func (x *GroupRename) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[300]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28393,7 +28676,7 @@ func (x *GroupRename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupRename.ProtoReflect.Descriptor instead.
 func (*GroupRename) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{300}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *GroupRename) GetName() string {
@@ -28423,7 +28706,7 @@ type GroupMove struct {
 
 func (x *GroupMove) Reset() {
 	*x = GroupMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[301]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28435,7 +28718,7 @@ func (x *GroupMove) String() string {
 func (*GroupMove) ProtoMessage() {}
 
 func (x *GroupMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[301]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28448,7 +28731,7 @@ func (x *GroupMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMove.ProtoReflect.Descriptor instead.
 func (*GroupMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{301}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{303}
 }
 
 func (x *GroupMove) GetName() string {
@@ -28497,7 +28780,7 @@ type MigrationStart struct {
 
 func (x *MigrationStart) Reset() {
 	*x = MigrationStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[302]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28509,7 +28792,7 @@ func (x *MigrationStart) String() string {
 func (*MigrationStart) ProtoMessage() {}
 
 func (x *MigrationStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[302]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28522,7 +28805,7 @@ func (x *MigrationStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationStart.ProtoReflect.Descriptor instead.
 func (*MigrationStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{302}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *MigrationStart) GetGroup() string {
@@ -28606,7 +28889,7 @@ type MigrationBegin struct {
 
 func (x *MigrationBegin) Reset() {
 	*x = MigrationBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[303]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28618,7 +28901,7 @@ func (x *MigrationBegin) String() string {
 func (*MigrationBegin) ProtoMessage() {}
 
 func (x *MigrationBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[303]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28631,7 +28914,7 @@ func (x *MigrationBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationBegin.ProtoReflect.Descriptor instead.
 func (*MigrationBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{303}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *MigrationBegin) GetGroup() string {
@@ -28657,7 +28940,7 @@ type MigrationSet struct {
 
 func (x *MigrationSet) Reset() {
 	*x = MigrationSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[304]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28669,7 +28952,7 @@ func (x *MigrationSet) String() string {
 func (*MigrationSet) ProtoMessage() {}
 
 func (x *MigrationSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[304]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28682,7 +28965,7 @@ func (x *MigrationSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSet.ProtoReflect.Descriptor instead.
 func (*MigrationSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{304}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{306}
 }
 
 func (x *MigrationSet) GetSettings() *MigrationSettings {
@@ -28708,7 +28991,7 @@ type StorageMoveStart struct {
 
 func (x *StorageMoveStart) Reset() {
 	*x = StorageMoveStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[305]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28720,7 +29003,7 @@ func (x *StorageMoveStart) String() string {
 func (*StorageMoveStart) ProtoMessage() {}
 
 func (x *StorageMoveStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[305]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28733,7 +29016,7 @@ func (x *StorageMoveStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveStart.ProtoReflect.Descriptor instead.
 func (*StorageMoveStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{305}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{307}
 }
 
 func (x *StorageMoveStart) GetGroup() string {
@@ -28797,7 +29080,7 @@ type StorageMoveBegin struct {
 
 func (x *StorageMoveBegin) Reset() {
 	*x = StorageMoveBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[306]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[308]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28809,7 +29092,7 @@ func (x *StorageMoveBegin) String() string {
 func (*StorageMoveBegin) ProtoMessage() {}
 
 func (x *StorageMoveBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[306]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[308]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28822,7 +29105,7 @@ func (x *StorageMoveBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveBegin.ProtoReflect.Descriptor instead.
 func (*StorageMoveBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{306}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{308}
 }
 
 func (x *StorageMoveBegin) GetGroup() string {
@@ -28864,7 +29147,7 @@ type StorageMoveSwitch struct {
 
 func (x *StorageMoveSwitch) Reset() {
 	*x = StorageMoveSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[307]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[309]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28876,7 +29159,7 @@ func (x *StorageMoveSwitch) String() string {
 func (*StorageMoveSwitch) ProtoMessage() {}
 
 func (x *StorageMoveSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[307]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[309]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28889,7 +29172,7 @@ func (x *StorageMoveSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveSwitch.ProtoReflect.Descriptor instead.
 func (*StorageMoveSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{307}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{309}
 }
 
 func (x *StorageMoveSwitch) GetGroup() string {
@@ -28925,7 +29208,7 @@ type StorageMoveFail struct {
 
 func (x *StorageMoveFail) Reset() {
 	*x = StorageMoveFail{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[308]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[310]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28937,7 +29220,7 @@ func (x *StorageMoveFail) String() string {
 func (*StorageMoveFail) ProtoMessage() {}
 
 func (x *StorageMoveFail) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[308]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[310]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28950,7 +29233,7 @@ func (x *StorageMoveFail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveFail.ProtoReflect.Descriptor instead.
 func (*StorageMoveFail) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{308}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{310}
 }
 
 func (x *StorageMoveFail) GetGroup() string {
@@ -28992,7 +29275,7 @@ type StorageMoveEnd struct {
 
 func (x *StorageMoveEnd) Reset() {
 	*x = StorageMoveEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[309]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[311]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29004,7 +29287,7 @@ func (x *StorageMoveEnd) String() string {
 func (*StorageMoveEnd) ProtoMessage() {}
 
 func (x *StorageMoveEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[309]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[311]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29017,7 +29300,7 @@ func (x *StorageMoveEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveEnd.ProtoReflect.Descriptor instead.
 func (*StorageMoveEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{309}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{311}
 }
 
 func (x *StorageMoveEnd) GetGroup() string {
@@ -29052,7 +29335,7 @@ type MigrationSwitch struct {
 
 func (x *MigrationSwitch) Reset() {
 	*x = MigrationSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[310]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[312]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29064,7 +29347,7 @@ func (x *MigrationSwitch) String() string {
 func (*MigrationSwitch) ProtoMessage() {}
 
 func (x *MigrationSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[310]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[312]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29077,7 +29360,7 @@ func (x *MigrationSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSwitch.ProtoReflect.Descriptor instead.
 func (*MigrationSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{310}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{312}
 }
 
 func (x *MigrationSwitch) GetGroup() string {
@@ -29114,7 +29397,7 @@ type MigrationEnd struct {
 
 func (x *MigrationEnd) Reset() {
 	*x = MigrationEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[311]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[313]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29126,7 +29409,7 @@ func (x *MigrationEnd) String() string {
 func (*MigrationEnd) ProtoMessage() {}
 
 func (x *MigrationEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[311]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[313]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29139,7 +29422,7 @@ func (x *MigrationEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationEnd.ProtoReflect.Descriptor instead.
 func (*MigrationEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{311}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{313}
 }
 
 func (x *MigrationEnd) GetGroup() string {
@@ -29188,7 +29471,7 @@ type MigrationCancel struct {
 
 func (x *MigrationCancel) Reset() {
 	*x = MigrationCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[312]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[314]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29200,7 +29483,7 @@ func (x *MigrationCancel) String() string {
 func (*MigrationCancel) ProtoMessage() {}
 
 func (x *MigrationCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[312]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[314]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29213,7 +29496,7 @@ func (x *MigrationCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancel.ProtoReflect.Descriptor instead.
 func (*MigrationCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{312}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{314}
 }
 
 func (x *MigrationCancel) GetGroup() string {
@@ -29250,7 +29533,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[313]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[315]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29262,7 +29545,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[313]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[315]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29275,7 +29558,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{313}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{315}
 }
 
 func (x *Note) GetLevel() string {
@@ -29326,7 +29609,7 @@ type NetworkSet struct {
 
 func (x *NetworkSet) Reset() {
 	*x = NetworkSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[314]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[316]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29338,7 +29621,7 @@ func (x *NetworkSet) String() string {
 func (*NetworkSet) ProtoMessage() {}
 
 func (x *NetworkSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[314]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[316]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29351,7 +29634,7 @@ func (x *NetworkSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSet.ProtoReflect.Descriptor instead.
 func (*NetworkSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{314}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{316}
 }
 
 func (x *NetworkSet) GetNetwork() string {
@@ -29398,7 +29681,7 @@ type MigrationOrder struct {
 
 func (x *MigrationOrder) Reset() {
 	*x = MigrationOrder{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[315]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[317]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29410,7 +29693,7 @@ func (x *MigrationOrder) String() string {
 func (*MigrationOrder) ProtoMessage() {}
 
 func (x *MigrationOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[315]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[317]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29423,7 +29706,7 @@ func (x *MigrationOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOrder.ProtoReflect.Descriptor instead.
 func (*MigrationOrder) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{315}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{317}
 }
 
 func (x *MigrationOrder) GetOrder() uint32 {
@@ -29444,7 +29727,7 @@ type PathsReport struct {
 
 func (x *PathsReport) Reset() {
 	*x = PathsReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[316]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[318]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29456,7 +29739,7 @@ func (x *PathsReport) String() string {
 func (*PathsReport) ProtoMessage() {}
 
 func (x *PathsReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[316]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[318]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29469,7 +29752,7 @@ func (x *PathsReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathsReport.ProtoReflect.Descriptor instead.
 func (*PathsReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{316}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{318}
 }
 
 func (x *PathsReport) GetNode() uint64 {
@@ -29505,7 +29788,7 @@ type ClusterSet struct {
 
 func (x *ClusterSet) Reset() {
 	*x = ClusterSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[317]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[319]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29517,7 +29800,7 @@ func (x *ClusterSet) String() string {
 func (*ClusterSet) ProtoMessage() {}
 
 func (x *ClusterSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[317]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[319]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29530,7 +29813,7 @@ func (x *ClusterSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSet.ProtoReflect.Descriptor instead.
 func (*ClusterSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{317}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{319}
 }
 
 func (x *ClusterSet) GetAddress() string {
@@ -29571,7 +29854,7 @@ type ProfileReport struct {
 
 func (x *ProfileReport) Reset() {
 	*x = ProfileReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[318]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[320]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29583,7 +29866,7 @@ func (x *ProfileReport) String() string {
 func (*ProfileReport) ProtoMessage() {}
 
 func (x *ProfileReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[318]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[320]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29596,7 +29879,7 @@ func (x *ProfileReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileReport.ProtoReflect.Descriptor instead.
 func (*ProfileReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{318}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{320}
 }
 
 func (x *ProfileReport) GetNode() uint64 {
@@ -29627,7 +29910,7 @@ type VirtualNetworkSet struct {
 
 func (x *VirtualNetworkSet) Reset() {
 	*x = VirtualNetworkSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[319]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[321]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29639,7 +29922,7 @@ func (x *VirtualNetworkSet) String() string {
 func (*VirtualNetworkSet) ProtoMessage() {}
 
 func (x *VirtualNetworkSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[319]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[321]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29652,7 +29935,7 @@ func (x *VirtualNetworkSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSet.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{319}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{321}
 }
 
 func (x *VirtualNetworkSet) GetName() string {
@@ -29706,7 +29989,7 @@ type VlanList struct {
 
 func (x *VlanList) Reset() {
 	*x = VlanList{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[320]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[322]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29718,7 +30001,7 @@ func (x *VlanList) String() string {
 func (*VlanList) ProtoMessage() {}
 
 func (x *VlanList) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[320]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[322]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29731,7 +30014,7 @@ func (x *VlanList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VlanList.ProtoReflect.Descriptor instead.
 func (*VlanList) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{320}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{322}
 }
 
 func (x *VlanList) GetIds() []uint32 {
@@ -29757,7 +30040,7 @@ type KnownDirectory struct {
 
 func (x *KnownDirectory) Reset() {
 	*x = KnownDirectory{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[321]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[323]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29769,7 +30052,7 @@ func (x *KnownDirectory) String() string {
 func (*KnownDirectory) ProtoMessage() {}
 
 func (x *KnownDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[321]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[323]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29782,7 +30065,7 @@ func (x *KnownDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownDirectory.ProtoReflect.Descriptor instead.
 func (*KnownDirectory) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{321}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{323}
 }
 
 func (x *KnownDirectory) GetNode() string {
@@ -29838,7 +30121,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[322]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[324]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29850,7 +30133,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[322]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[324]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29863,7 +30146,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{322}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{324}
 }
 
 func (x *NodeDisk) GetNode() uint64 {
@@ -29889,7 +30172,7 @@ type VirtualNetworkRemove struct {
 
 func (x *VirtualNetworkRemove) Reset() {
 	*x = VirtualNetworkRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[323]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[325]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29901,7 +30184,7 @@ func (x *VirtualNetworkRemove) String() string {
 func (*VirtualNetworkRemove) ProtoMessage() {}
 
 func (x *VirtualNetworkRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[323]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[325]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29914,7 +30197,7 @@ func (x *VirtualNetworkRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemove.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{323}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{325}
 }
 
 func (x *VirtualNetworkRemove) GetName() string {
@@ -29937,7 +30220,7 @@ type NodeDrain struct {
 
 func (x *NodeDrain) Reset() {
 	*x = NodeDrain{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[324]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[326]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29949,7 +30232,7 @@ func (x *NodeDrain) String() string {
 func (*NodeDrain) ProtoMessage() {}
 
 func (x *NodeDrain) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[324]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[326]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29962,7 +30245,7 @@ func (x *NodeDrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrain.ProtoReflect.Descriptor instead.
 func (*NodeDrain) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{324}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{326}
 }
 
 func (x *NodeDrain) GetNode() uint64 {
@@ -30005,7 +30288,7 @@ type NodeDrained struct {
 
 func (x *NodeDrained) Reset() {
 	*x = NodeDrained{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[325]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[327]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30017,7 +30300,7 @@ func (x *NodeDrained) String() string {
 func (*NodeDrained) ProtoMessage() {}
 
 func (x *NodeDrained) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[325]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[327]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30030,7 +30313,7 @@ func (x *NodeDrained) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrained.ProtoReflect.Descriptor instead.
 func (*NodeDrained) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{325}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{327}
 }
 
 func (x *NodeDrained) GetNode() uint64 {
@@ -30058,7 +30341,7 @@ type NodeResume struct {
 
 func (x *NodeResume) Reset() {
 	*x = NodeResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[326]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[328]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30070,7 +30353,7 @@ func (x *NodeResume) String() string {
 func (*NodeResume) ProtoMessage() {}
 
 func (x *NodeResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[326]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[328]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30083,7 +30366,7 @@ func (x *NodeResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeResume.ProtoReflect.Descriptor instead.
 func (*NodeResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{326}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{328}
 }
 
 func (x *NodeResume) GetNode() uint64 {
@@ -30114,7 +30397,7 @@ type DrainHold struct {
 
 func (x *DrainHold) Reset() {
 	*x = DrainHold{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[327]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[329]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30126,7 +30409,7 @@ func (x *DrainHold) String() string {
 func (*DrainHold) ProtoMessage() {}
 
 func (x *DrainHold) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[327]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[329]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30139,7 +30422,7 @@ func (x *DrainHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainHold.ProtoReflect.Descriptor instead.
 func (*DrainHold) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{327}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{329}
 }
 
 func (x *DrainHold) GetNode() uint64 {
@@ -30182,7 +30465,7 @@ type DrainWaits struct {
 
 func (x *DrainWaits) Reset() {
 	*x = DrainWaits{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[328]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[330]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30194,7 +30477,7 @@ func (x *DrainWaits) String() string {
 func (*DrainWaits) ProtoMessage() {}
 
 func (x *DrainWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[328]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[330]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30207,7 +30490,7 @@ func (x *DrainWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWaits.ProtoReflect.Descriptor instead.
 func (*DrainWaits) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{328}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{330}
 }
 
 func (x *DrainWaits) GetNode() uint64 {
@@ -30242,7 +30525,7 @@ type NodeReturned struct {
 
 func (x *NodeReturned) Reset() {
 	*x = NodeReturned{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[329]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[331]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30254,7 +30537,7 @@ func (x *NodeReturned) String() string {
 func (*NodeReturned) ProtoMessage() {}
 
 func (x *NodeReturned) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[329]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[331]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30267,7 +30550,7 @@ func (x *NodeReturned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReturned.ProtoReflect.Descriptor instead.
 func (*NodeReturned) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{329}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{331}
 }
 
 func (x *NodeReturned) GetNode() uint64 {
@@ -30295,7 +30578,7 @@ type Disarm struct {
 
 func (x *Disarm) Reset() {
 	*x = Disarm{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[330]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[332]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30307,7 +30590,7 @@ func (x *Disarm) String() string {
 func (*Disarm) ProtoMessage() {}
 
 func (x *Disarm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[330]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[332]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30320,7 +30603,7 @@ func (x *Disarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disarm.ProtoReflect.Descriptor instead.
 func (*Disarm) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{330}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{332}
 }
 
 func (x *Disarm) GetForMs() int64 {
@@ -30348,7 +30631,7 @@ type DisarmLeft struct {
 
 func (x *DisarmLeft) Reset() {
 	*x = DisarmLeft{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[331]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[333]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30360,7 +30643,7 @@ func (x *DisarmLeft) String() string {
 func (*DisarmLeft) ProtoMessage() {}
 
 func (x *DisarmLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[331]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[333]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30373,7 +30656,7 @@ func (x *DisarmLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmLeft.ProtoReflect.Descriptor instead.
 func (*DisarmLeft) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{331}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{333}
 }
 
 func (x *DisarmLeft) GetId() uint64 {
@@ -30400,7 +30683,7 @@ type Arm struct {
 
 func (x *Arm) Reset() {
 	*x = Arm{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[332]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[334]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30412,7 +30695,7 @@ func (x *Arm) String() string {
 func (*Arm) ProtoMessage() {}
 
 func (x *Arm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[332]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[334]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30425,7 +30708,7 @@ func (x *Arm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Arm.ProtoReflect.Descriptor instead.
 func (*Arm) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{332}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{334}
 }
 
 func (x *Arm) GetId() uint64 {
@@ -30448,7 +30731,7 @@ type NodeHeld struct {
 
 func (x *NodeHeld) Reset() {
 	*x = NodeHeld{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[333]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[335]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30460,7 +30743,7 @@ func (x *NodeHeld) String() string {
 func (*NodeHeld) ProtoMessage() {}
 
 func (x *NodeHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[333]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[335]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30473,7 +30756,7 @@ func (x *NodeHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeHeld.ProtoReflect.Descriptor instead.
 func (*NodeHeld) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{333}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{335}
 }
 
 func (x *NodeHeld) GetNode() uint64 {
@@ -30514,7 +30797,7 @@ type TrashSet struct {
 
 func (x *TrashSet) Reset() {
 	*x = TrashSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[334]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[336]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30526,7 +30809,7 @@ func (x *TrashSet) String() string {
 func (*TrashSet) ProtoMessage() {}
 
 func (x *TrashSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[334]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[336]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30539,7 +30822,7 @@ func (x *TrashSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSet.ProtoReflect.Descriptor instead.
 func (*TrashSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{334}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{336}
 }
 
 func (x *TrashSet) GetKeepMs() int64 {
@@ -30560,7 +30843,7 @@ type MachineIdentity struct {
 
 func (x *MachineIdentity) Reset() {
 	*x = MachineIdentity{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[335]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[337]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30572,7 +30855,7 @@ func (x *MachineIdentity) String() string {
 func (*MachineIdentity) ProtoMessage() {}
 
 func (x *MachineIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[335]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[337]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30585,7 +30868,7 @@ func (x *MachineIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineIdentity.ProtoReflect.Descriptor instead.
 func (*MachineIdentity) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{335}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{337}
 }
 
 func (x *MachineIdentity) GetUuid() string {
@@ -30615,7 +30898,7 @@ type GroupIdentify struct {
 
 func (x *GroupIdentify) Reset() {
 	*x = GroupIdentify{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[336]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[338]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30627,7 +30910,7 @@ func (x *GroupIdentify) String() string {
 func (*GroupIdentify) ProtoMessage() {}
 
 func (x *GroupIdentify) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[336]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[338]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30640,7 +30923,7 @@ func (x *GroupIdentify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupIdentify.ProtoReflect.Descriptor instead.
 func (*GroupIdentify) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{336}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{338}
 }
 
 func (x *GroupIdentify) GetName() string {
@@ -30677,7 +30960,7 @@ type GroupVolumes struct {
 
 func (x *GroupVolumes) Reset() {
 	*x = GroupVolumes{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[337]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[339]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30689,7 +30972,7 @@ func (x *GroupVolumes) String() string {
 func (*GroupVolumes) ProtoMessage() {}
 
 func (x *GroupVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[337]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[339]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30702,7 +30985,7 @@ func (x *GroupVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupVolumes.ProtoReflect.Descriptor instead.
 func (*GroupVolumes) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{337}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{339}
 }
 
 func (x *GroupVolumes) GetName() string {
@@ -30747,7 +31030,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[338]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[340]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30759,7 +31042,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[338]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[340]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30772,7 +31055,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{338}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{340}
 }
 
 func (x *Quota) GetTag() string {
@@ -30819,7 +31102,7 @@ type QuotaRemove struct {
 
 func (x *QuotaRemove) Reset() {
 	*x = QuotaRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[339]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[341]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30831,7 +31114,7 @@ func (x *QuotaRemove) String() string {
 func (*QuotaRemove) ProtoMessage() {}
 
 func (x *QuotaRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[339]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[341]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30844,7 +31127,7 @@ func (x *QuotaRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaRemove.ProtoReflect.Descriptor instead.
 func (*QuotaRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{339}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{341}
 }
 
 func (x *QuotaRemove) GetTag() string {
@@ -30872,7 +31155,7 @@ type QuotaReservation struct {
 
 func (x *QuotaReservation) Reset() {
 	*x = QuotaReservation{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[340]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[342]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30884,7 +31167,7 @@ func (x *QuotaReservation) String() string {
 func (*QuotaReservation) ProtoMessage() {}
 
 func (x *QuotaReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[340]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[342]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30897,7 +31180,7 @@ func (x *QuotaReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaReservation.ProtoReflect.Descriptor instead.
 func (*QuotaReservation) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{340}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{342}
 }
 
 func (x *QuotaReservation) GetToken() uint64 {
@@ -30965,7 +31248,7 @@ type QuotaRelease struct {
 
 func (x *QuotaRelease) Reset() {
 	*x = QuotaRelease{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[341]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[343]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30977,7 +31260,7 @@ func (x *QuotaRelease) String() string {
 func (*QuotaRelease) ProtoMessage() {}
 
 func (x *QuotaRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[341]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[343]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30990,7 +31273,7 @@ func (x *QuotaRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaRelease.ProtoReflect.Descriptor instead.
 func (*QuotaRelease) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{341}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{343}
 }
 
 func (x *QuotaRelease) GetTokens() []uint64 {
@@ -31012,7 +31295,7 @@ type GroupFiles struct {
 
 func (x *GroupFiles) Reset() {
 	*x = GroupFiles{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[342]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[344]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31024,7 +31307,7 @@ func (x *GroupFiles) String() string {
 func (*GroupFiles) ProtoMessage() {}
 
 func (x *GroupFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[342]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[344]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31037,7 +31320,7 @@ func (x *GroupFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFiles.ProtoReflect.Descriptor instead.
 func (*GroupFiles) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{342}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{344}
 }
 
 func (x *GroupFiles) GetName() string {
@@ -31076,7 +31359,7 @@ type ServerSettings struct {
 
 func (x *ServerSettings) Reset() {
 	*x = ServerSettings{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[343]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[345]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31088,7 +31371,7 @@ func (x *ServerSettings) String() string {
 func (*ServerSettings) ProtoMessage() {}
 
 func (x *ServerSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[343]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[345]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31101,7 +31384,7 @@ func (x *ServerSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerSettings.ProtoReflect.Descriptor instead.
 func (*ServerSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{343}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{345}
 }
 
 func (x *ServerSettings) GetTimeServers() []string {
@@ -31160,7 +31443,7 @@ type Ups struct {
 
 func (x *Ups) Reset() {
 	*x = Ups{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[344]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[346]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31172,7 +31455,7 @@ func (x *Ups) String() string {
 func (*Ups) ProtoMessage() {}
 
 func (x *Ups) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[344]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[346]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31185,7 +31468,7 @@ func (x *Ups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ups.ProtoReflect.Descriptor instead.
 func (*Ups) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{344}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{346}
 }
 
 func (x *Ups) GetAddress() string {
@@ -31236,7 +31519,7 @@ type UpsCheck struct {
 
 func (x *UpsCheck) Reset() {
 	*x = UpsCheck{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[345]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[347]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31248,7 +31531,7 @@ func (x *UpsCheck) String() string {
 func (*UpsCheck) ProtoMessage() {}
 
 func (x *UpsCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[345]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[347]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31261,7 +31544,7 @@ func (x *UpsCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpsCheck.ProtoReflect.Descriptor instead.
 func (*UpsCheck) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{345}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{347}
 }
 
 func (x *UpsCheck) GetAddress() string {
@@ -31306,7 +31589,7 @@ type ConsoleCertificate struct {
 
 func (x *ConsoleCertificate) Reset() {
 	*x = ConsoleCertificate{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[346]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[348]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31318,7 +31601,7 @@ func (x *ConsoleCertificate) String() string {
 func (*ConsoleCertificate) ProtoMessage() {}
 
 func (x *ConsoleCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[346]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[348]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31331,7 +31614,7 @@ func (x *ConsoleCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleCertificate.ProtoReflect.Descriptor instead.
 func (*ConsoleCertificate) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{346}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{348}
 }
 
 func (x *ConsoleCertificate) GetChain() string {
@@ -31383,7 +31666,7 @@ type AcmeAccount struct {
 
 func (x *AcmeAccount) Reset() {
 	*x = AcmeAccount{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[347]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[349]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31395,7 +31678,7 @@ func (x *AcmeAccount) String() string {
 func (*AcmeAccount) ProtoMessage() {}
 
 func (x *AcmeAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[347]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[349]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31408,7 +31691,7 @@ func (x *AcmeAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeAccount.ProtoReflect.Descriptor instead.
 func (*AcmeAccount) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{347}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{349}
 }
 
 func (x *AcmeAccount) GetDirectory() string {
@@ -31456,7 +31739,7 @@ type ConsoleCertificateSet struct {
 
 func (x *ConsoleCertificateSet) Reset() {
 	*x = ConsoleCertificateSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[348]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[350]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31468,7 +31751,7 @@ func (x *ConsoleCertificateSet) String() string {
 func (*ConsoleCertificateSet) ProtoMessage() {}
 
 func (x *ConsoleCertificateSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[348]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[350]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31481,7 +31764,7 @@ func (x *ConsoleCertificateSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleCertificateSet.ProtoReflect.Descriptor instead.
 func (*ConsoleCertificateSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{348}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{350}
 }
 
 func (x *ConsoleCertificateSet) GetCertificate() *ConsoleCertificate {
@@ -31510,7 +31793,7 @@ type SigningRequest struct {
 
 func (x *SigningRequest) Reset() {
 	*x = SigningRequest{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[349]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[351]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31522,7 +31805,7 @@ func (x *SigningRequest) String() string {
 func (*SigningRequest) ProtoMessage() {}
 
 func (x *SigningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[349]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[351]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31535,7 +31818,7 @@ func (x *SigningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningRequest.ProtoReflect.Descriptor instead.
 func (*SigningRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{349}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{351}
 }
 
 func (x *SigningRequest) GetRequest() string {
@@ -32537,7 +32820,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xab\t\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8f\n" +
+	"\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12=\n" +
@@ -32570,10 +32854,27 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06checks\x18\xc0\x11 \x01(\v2\x1e.quorate.cluster.v1.NodeChecksB\x04\x88\xb5\x18\x11R\x06checks\x12F\n" +
 	"\vimage_trial\x18\xe0\x12 \x01(\v2\x1e.quorate.cluster.v1.ImageTrialB\x04\x88\xb5\x18\x11R\n" +
 	"imageTrial\x12\\\n" +
-	"\x0fuplink_setbacks\x18\xbc7 \x03(\v2,.quorate.cluster.v1.Node.UplinkSetbacksEntryB\x04\x88\xb5\x18\x12R\x0euplinkSetbacks\x1a^\n" +
+	"\x0fuplink_setbacks\x18\xbc7 \x03(\v2,.quorate.cluster.v1.Node.UplinkSetbacksEntryB\x04\x88\xb5\x18\x12R\x0euplinkSetbacks\x12$\n" +
+	"\n" +
+	"lease_slot\x18\xd86 \x01(\rB\x04\x88\xb5\x18\x12R\tleaseSlot\x12<\n" +
+	"\asilence\x18\xd96 \x01(\v2\x1b.quorate.cluster.v1.SilenceB\x04\x88\xb5\x18\x12R\asilence\x1a^\n" +
 	"\x13UplinkSetbacksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.quorate.cluster.v1.SetbackR\x05value:\x028\x01:\x04\x88\xb5\x18\x01\"\x85\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.quorate.cluster.v1.SetbackR\x05value:\x028\x01:\x04\x88\xb5\x18\x01\"\xc4\x01\n" +
+	"\aSilence\x12\x14\n" +
+	"\x02id\x18\x01 \x01(\x04B\x04\x88\xb5\x18\x12R\x02id\x12<\n" +
+	"\x05cause\x18\x02 \x01(\x0e2 .quorate.cluster.v1.SilenceCauseB\x04\x88\xb5\x18\x12R\x05cause\x12\x1f\n" +
+	"\bsince_ms\x18\x03 \x01(\x03B\x04\x88\xb5\x18\x12R\asinceMs\x12\x1f\n" +
+	"\buntil_ms\x18\x04 \x01(\x03B\x04\x88\xb5\x18\x12R\auntilMs\x12#\n" +
+	"\n" +
+	"lease_over\x18\x05 \x01(\bB\x04\x88\xb5\x18\x12R\tleaseOver\"\xc5\x01\n" +
+	"\vNodeSilence\x12\x18\n" +
+	"\x04node\x18\x01 \x01(\x04B\x04\x88\xb5\x18\x12R\x04node\x12\x1a\n" +
+	"\x05epoch\x18\x02 \x01(\x04B\x04\x88\xb5\x18\x12R\x05epoch\x12<\n" +
+	"\x05cause\x18\x03 \x01(\x0e2 .quorate.cluster.v1.SilenceCauseB\x04\x88\xb5\x18\x12R\x05cause\x12\x1d\n" +
+	"\aleft_ms\x18\x04 \x01(\x03B\x04\x88\xb5\x18\x12R\x06leftMs\x12#\n" +
+	"\n" +
+	"lease_over\x18\x05 \x01(\x04B\x04\x88\xb5\x18\x12R\tleaseOver\"\x85\x02\n" +
 	"\vPowerSwitch\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\tR\x05agent\x12L\n" +
 	"\aoptions\x18\x02 \x03(\v2,.quorate.cluster.v1.PowerSwitch.OptionsEntryB\x04\xa0\xb6\x18\x02R\aoptions\x12\x16\n" +
@@ -32708,7 +33009,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x03 \x01(\rR\n" +
 	"generation\x12\x13\n" +
-	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\"\x81\x03\n" +
+	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\"\xd2\x03\n" +
 	"\x05Fence\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06fencer\x18\x02 \x01(\x04R\x06fencer\x12\x16\n" +
@@ -32724,7 +33025,10 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"cut_failed\x18\xae\x02 \x01(\tR\tcutFailed\x12\x1f\n" +
 	"\aplanned\x18\x94\n" +
-	" \x01(\bB\x04\x88\xb5\x18\x10R\aplanned\"\xaa\x03\n" +
+	" \x01(\bB\x04\x88\xb5\x18\x10R\aplanned\x12&\n" +
+	"\vshutdown_ms\x18\xd86 \x01(\x03B\x04\x88\xb5\x18\x12R\n" +
+	"shutdownMs\x12'\n" +
+	"\vdirectories\x18\xd96 \x03(\tB\x04\x88\xb5\x18\x12R\vdirectories\"\xaa\x03\n" +
 	"\x06Quorum\x122\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x1e.quorate.cluster.v1.QuorumModeR\x04mode\x12!\n" +
 	"\fwitness_disk\x18\x02 \x01(\tR\vwitnessDisk\x12#\n" +
@@ -33182,7 +33486,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04code\x18\x01 \x01(\x0e2\x18.quorate.cluster.v1.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12<\n" +
 	"\rcoded_message\x18\xba\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\fcodedMessage\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\xb4z\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\x81{\n" +
 	"\aCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x0e\n" +
@@ -33315,7 +33619,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\vdisarm_left\x18\xc5\x01 \x01(\v2\x1e.quorate.cluster.v1.DisarmLeftH\x00R\n" +
 	"disarmLeft\x12,\n" +
 	"\x03arm\x18\xc6\x01 \x01(\v2\x17.quorate.cluster.v1.ArmH\x00R\x03arm\x12<\n" +
-	"\tnode_held\x18\xc7\x01 \x01(\v2\x1c.quorate.cluster.v1.NodeHeldH\x00R\bnodeHeld\x12O\n" +
+	"\tnode_held\x18\xc7\x01 \x01(\v2\x1c.quorate.cluster.v1.NodeHeldH\x00R\bnodeHeld\x12K\n" +
+	"\fnode_silence\x18\xd86 \x01(\v2\x1f.quorate.cluster.v1.NodeSilenceB\x04\x88\xb5\x18\x12H\x00R\vnodeSilence\x12O\n" +
 	"\x10group_policy_set\x18\xc8\x01 \x01(\v2\".quorate.cluster.v1.GroupPolicySetH\x00R\x0egroupPolicySet\x12E\n" +
 	"\faffinity_set\x18\xc9\x01 \x01(\v2\x1f.quorate.cluster.v1.AffinitySetH\x00R\vaffinitySet\x12N\n" +
 	"\x0faffinity_remove\x18\xca\x01 \x01(\v2\".quorate.cluster.v1.AffinityRemoveH\x00R\x0eaffinityRemove\x12H\n" +
@@ -33664,7 +33969,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06cancel\x18\x02 \x01(\bR\x06cancel\"1\n" +
 	"\aNodeSet\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x12\n" +
-	"\x04site\x18\x02 \x01(\tR\x04site\"\xbd\x02\n" +
+	"\x04site\x18\x02 \x01(\tR\x04site\"\xe5\x02\n" +
 	"\bNodeDown\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
@@ -33675,7 +33980,9 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\tsilent_ms\x18\xd2\x01 \x01(\x03R\bsilentMs\x12\x16\n" +
 	"\x06led_ms\x18\xd3\x01 \x01(\x03R\x05ledMs\x12#\n" +
 	"\tunsettled\x18\xd4\x01 \x03(\tB\x04\x88\xb5\x18\tR\tunsettled\x12\x1d\n" +
-	"\x06silent\x18\xd5\x01 \x01(\bB\x04\x88\xb5\x18\x10R\x06silent\"g\n" +
+	"\x06silent\x18\xd5\x01 \x01(\bB\x04\x88\xb5\x18\x10R\x06silent\x12&\n" +
+	"\vshutdown_ms\x18\xd86 \x01(\x03B\x04\x88\xb5\x18\x12R\n" +
+	"shutdownMs\"g\n" +
 	"\n" +
 	"FenceProof\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
@@ -34485,7 +34792,18 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\tNodeState\x12\x1a\n" +
 	"\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rNODE_STATE_UP\x10\x01\x12\x13\n" +
-	"\x0fNODE_STATE_DOWN\x10\x02*U\n" +
+	"\x0fNODE_STATE_DOWN\x10\x02*\xf8\x02\n" +
+	"\fSilenceCause\x12\x1d\n" +
+	"\x19SILENCE_CAUSE_UNSPECIFIED\x10\x00\x12 \n" +
+	"\x16SILENCE_CAUSE_ISOLATED\x10\x01\x1a\x04\x88\xb5\x18\x12\x12\"\n" +
+	"\x18SILENCE_CAUSE_NO_CARRIER\x10\x02\x1a\x04\x88\xb5\x18\x12\x12%\n" +
+	"\x1bSILENCE_CAUSE_BLOCKS_VOLUME\x10\x03\x1a\x04\x88\xb5\x18\x12\x12\x1d\n" +
+	"\x13SILENCE_CAUSE_HOLDS\x10\x04\x1a\x04\x88\xb5\x18\x12\x12(\n" +
+	"\x1eSILENCE_CAUSE_HEARTBEATS_ENDED\x10\x05\x1a\x04\x88\xb5\x18\x12\x12#\n" +
+	"\x19SILENCE_CAUSE_ONE_ADAPTER\x10\x06\x1a\x04\x88\xb5\x18\x12\x12$\n" +
+	"\x1aSILENCE_CAUSE_AFTER_OUTAGE\x10\a\x1a\x04\x88\xb5\x18\x12\x12&\n" +
+	"\x1cSILENCE_CAUSE_STORAGE_UNREAD\x10\b\x1a\x04\x88\xb5\x18\x12\x12 \n" +
+	"\x16SILENCE_CAUSE_NO_TAKER\x10\t\x1a\x04\x88\xb5\x18\x12*U\n" +
 	"\n" +
 	"DrainForce\x12\x1b\n" +
 	"\x17DRAIN_FORCE_UNSPECIFIED\x10\x00\x12\x14\n" +
@@ -34496,13 +34814,14 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x0fUPLINK_STATE_UP\x10\x01\x1a\x04\x90\xb5\x18\x01\x12!\n" +
 	"\x17UPLINK_STATE_NO_CARRIER\x10\x02\x1a\x04\x90\xb5\x18\x01\x12\x1e\n" +
 	"\x14UPLINK_STATE_REMOVED\x10\x03\x1a\x04\x90\xb5\x18\x01\x12\x1f\n" +
-	"\x15UPLINK_STATE_FLAPPING\x10\x04\x1a\x04\x90\xb5\x18\x01*\x96\x01\n" +
+	"\x15UPLINK_STATE_FLAPPING\x10\x04\x1a\x04\x90\xb5\x18\x01*\xba\x01\n" +
 	"\tProofKind\x12\x1a\n" +
 	"\x16PROOF_KIND_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17PROOF_KIND_SAID_STOPPED\x10\x01\x12\x1b\n" +
 	"\x17PROOF_KIND_KEYS_REMOVED\x10\x02\x12\x19\n" +
 	"\x15PROOF_KIND_LEASE_OVER\x10\x03\x12\x18\n" +
-	"\x14PROOF_KIND_POWER_OFF\x10\x04*\xb4\x01\n" +
+	"\x14PROOF_KIND_POWER_OFF\x10\x04\x12\"\n" +
+	"\x18PROOF_KIND_LEASE_REVOKED\x10\x05\x1a\x04\x88\xb5\x18\x12*\xb4\x01\n" +
 	"\n" +
 	"QuorumMode\x12\x1b\n" +
 	"\x17QUORUM_MODE_UNSPECIFIED\x10\x00\x12\x1d\n" +
@@ -34596,8 +34915,8 @@ func file_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 	return file_cluster_clusterpb_cluster_proto_rawDescData
 }
 
-var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 27)
-var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 399)
+var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 28)
+var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 401)
 var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(Operation)(0),                        // 0: quorate.cluster.v1.Operation
 	(TaskOutcome)(0),                      // 1: quorate.cluster.v1.TaskOutcome
@@ -34610,1059 +34929,1066 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(BalanceMeasure)(0),                   // 8: quorate.cluster.v1.BalanceMeasure
 	(NetworkRole)(0),                      // 9: quorate.cluster.v1.NetworkRole
 	(NodeState)(0),                        // 10: quorate.cluster.v1.NodeState
-	(DrainForce)(0),                       // 11: quorate.cluster.v1.DrainForce
-	(UplinkState)(0),                      // 12: quorate.cluster.v1.UplinkState
-	(ProofKind)(0),                        // 13: quorate.cluster.v1.ProofKind
-	(QuorumMode)(0),                       // 14: quorate.cluster.v1.QuorumMode
-	(DiskRole)(0),                         // 15: quorate.cluster.v1.DiskRole
-	(Desire)(0),                           // 16: quorate.cluster.v1.Desire
-	(GroupState)(0),                       // 17: quorate.cluster.v1.GroupState
-	(WatchAct)(0),                         // 18: quorate.cluster.v1.WatchAct
-	(Health)(0),                           // 19: quorate.cluster.v1.Health
-	(Priority)(0),                         // 20: quorate.cluster.v1.Priority
-	(Failback)(0),                         // 21: quorate.cluster.v1.Failback
-	(AffinityKind)(0),                     // 22: quorate.cluster.v1.AffinityKind
-	(ShutdownPhase)(0),                    // 23: quorate.cluster.v1.ShutdownPhase
-	(StorageStep)(0),                      // 24: quorate.cluster.v1.StorageStep
-	(Ending)(0),                           // 25: quorate.cluster.v1.Ending
-	(Code)(0),                             // 26: quorate.cluster.v1.Code
-	(*State)(nil),                         // 27: quorate.cluster.v1.State
-	(*Task)(nil),                          // 28: quorate.cluster.v1.Task
-	(*Tasks)(nil),                         // 29: quorate.cluster.v1.Tasks
-	(*Leftover)(nil),                      // 30: quorate.cluster.v1.Leftover
-	(*NotifyTarget)(nil),                  // 31: quorate.cluster.v1.NotifyTarget
-	(*NotifyOutcome)(nil),                 // 32: quorate.cluster.v1.NotifyOutcome
-	(*Mail)(nil),                          // 33: quorate.cluster.v1.Mail
-	(*NotifyProgress)(nil),                // 34: quorate.cluster.v1.NotifyProgress
-	(*Incident)(nil),                      // 35: quorate.cluster.v1.Incident
-	(*IncidentFault)(nil),                 // 36: quorate.cluster.v1.IncidentFault
-	(*IncidentMessage)(nil),               // 37: quorate.cluster.v1.IncidentMessage
-	(*NotifyRepeat)(nil),                  // 38: quorate.cluster.v1.NotifyRepeat
-	(*BackupTarget)(nil),                  // 39: quorate.cluster.v1.BackupTarget
-	(*BackupArchive)(nil),                 // 40: quorate.cluster.v1.BackupArchive
-	(*BackupSchedule)(nil),                // 41: quorate.cluster.v1.BackupSchedule
-	(*BackupVerification)(nil),            // 42: quorate.cluster.v1.BackupVerification
-	(*BackupCheck)(nil),                   // 43: quorate.cluster.v1.BackupCheck
-	(*BackupReporting)(nil),               // 44: quorate.cluster.v1.BackupReporting
-	(*BackupKeep)(nil),                    // 45: quorate.cluster.v1.BackupKeep
-	(*Backups)(nil),                       // 46: quorate.cluster.v1.Backups
-	(*BackupJob)(nil),                     // 47: quorate.cluster.v1.BackupJob
-	(*BackupAttempt)(nil),                 // 48: quorate.cluster.v1.BackupAttempt
-	(*BackupPoint)(nil),                   // 49: quorate.cluster.v1.BackupPoint
-	(*Peer)(nil),                          // 50: quorate.cluster.v1.Peer
-	(*Invitation)(nil),                    // 51: quorate.cluster.v1.Invitation
-	(*Alive)(nil),                         // 52: quorate.cluster.v1.Alive
-	(*Replica)(nil),                       // 53: quorate.cluster.v1.Replica
-	(*ReplicaStanding)(nil),               // 54: quorate.cluster.v1.ReplicaStanding
-	(*Stamp)(nil),                         // 55: quorate.cluster.v1.Stamp
-	(*FailoverRecord)(nil),                // 56: quorate.cluster.v1.FailoverRecord
-	(*ProofStamp)(nil),                    // 57: quorate.cluster.v1.ProofStamp
-	(*FailoverGroup)(nil),                 // 58: quorate.cluster.v1.FailoverGroup
-	(*Cluster)(nil),                       // 59: quorate.cluster.v1.Cluster
-	(*Trust)(nil),                         // 60: quorate.cluster.v1.Trust
-	(*Authority)(nil),                     // 61: quorate.cluster.v1.Authority
-	(*Grant)(nil),                         // 62: quorate.cluster.v1.Grant
-	(*Account)(nil),                       // 63: quorate.cluster.v1.Account
-	(*SecondFactor)(nil),                  // 64: quorate.cluster.v1.SecondFactor
-	(*UserDirectory)(nil),                 // 65: quorate.cluster.v1.UserDirectory
-	(*LdapSettings)(nil),                  // 66: quorate.cluster.v1.LdapSettings
-	(*OidcSettings)(nil),                  // 67: quorate.cluster.v1.OidcSettings
-	(*DirectoryGroup)(nil),                // 68: quorate.cluster.v1.DirectoryGroup
-	(*AccountAdd)(nil),                    // 69: quorate.cluster.v1.AccountAdd
-	(*AccountSet)(nil),                    // 70: quorate.cluster.v1.AccountSet
-	(*AccountRemove)(nil),                 // 71: quorate.cluster.v1.AccountRemove
-	(*AccountSignIn)(nil),                 // 72: quorate.cluster.v1.AccountSignIn
-	(*AccountWrongCodes)(nil),             // 73: quorate.cluster.v1.AccountWrongCodes
-	(*SignInPolicy)(nil),                  // 74: quorate.cluster.v1.SignInPolicy
-	(*SignInPolicySet)(nil),               // 75: quorate.cluster.v1.SignInPolicySet
-	(*Session)(nil),                       // 76: quorate.cluster.v1.Session
-	(*UserSessions)(nil),                  // 77: quorate.cluster.v1.UserSessions
-	(*SessionsSeen)(nil),                  // 78: quorate.cluster.v1.SessionsSeen
-	(*AccessEnd)(nil),                     // 79: quorate.cluster.v1.AccessEnd
-	(*Submission)(nil),                    // 80: quorate.cluster.v1.Submission
-	(*SubmissionResult)(nil),              // 81: quorate.cluster.v1.SubmissionResult
-	(*ConsoleKey)(nil),                    // 82: quorate.cluster.v1.ConsoleKey
-	(*AccountRecheck)(nil),                // 83: quorate.cluster.v1.AccountRecheck
-	(*UserDirectorySet)(nil),              // 84: quorate.cluster.v1.UserDirectorySet
-	(*UserDirectoryRemove)(nil),           // 85: quorate.cluster.v1.UserDirectoryRemove
-	(*UserDirectoryGrant)(nil),            // 86: quorate.cluster.v1.UserDirectoryGrant
-	(*Administrator)(nil),                 // 87: quorate.cluster.v1.Administrator
-	(*Update)(nil),                        // 88: quorate.cluster.v1.Update
-	(*NetworkChange)(nil),                 // 89: quorate.cluster.v1.NetworkChange
-	(*NodeImage)(nil),                     // 90: quorate.cluster.v1.NodeImage
-	(*ImageChange)(nil),                   // 91: quorate.cluster.v1.ImageChange
-	(*ImageTrial)(nil),                    // 92: quorate.cluster.v1.ImageTrial
-	(*Baseline)(nil),                      // 93: quorate.cluster.v1.Baseline
-	(*BridgeVlans)(nil),                   // 94: quorate.cluster.v1.BridgeVlans
-	(*UpdateNode)(nil),                    // 95: quorate.cluster.v1.UpdateNode
-	(*BalanceSettings)(nil),               // 96: quorate.cluster.v1.BalanceSettings
-	(*BalanceHours)(nil),                  // 97: quorate.cluster.v1.BalanceHours
-	(*BalanceRule)(nil),                   // 98: quorate.cluster.v1.BalanceRule
-	(*PlacementSettings)(nil),             // 99: quorate.cluster.v1.PlacementSettings
-	(*Shortage)(nil),                      // 100: quorate.cluster.v1.Shortage
-	(*NodeChecks)(nil),                    // 101: quorate.cluster.v1.NodeChecks
-	(*NodeFindings)(nil),                  // 102: quorate.cluster.v1.NodeFindings
-	(*HardwareFinding)(nil),               // 103: quorate.cluster.v1.HardwareFinding
-	(*TargetCheck)(nil),                   // 104: quorate.cluster.v1.TargetCheck
-	(*CertificateCheck)(nil),              // 105: quorate.cluster.v1.CertificateCheck
-	(*MachineCheck)(nil),                  // 106: quorate.cluster.v1.MachineCheck
-	(*ReplicaCheck)(nil),                  // 107: quorate.cluster.v1.ReplicaCheck
-	(*ChecksReport)(nil),                  // 108: quorate.cluster.v1.ChecksReport
-	(*ChecksAge)(nil),                     // 109: quorate.cluster.v1.ChecksAge
-	(*ReplicaChecks)(nil),                 // 110: quorate.cluster.v1.ReplicaChecks
-	(*Acknowledgement)(nil),               // 111: quorate.cluster.v1.Acknowledgement
-	(*AcknowledgementRemove)(nil),         // 112: quorate.cluster.v1.AcknowledgementRemove
-	(*ProblemsAnnounce)(nil),              // 113: quorate.cluster.v1.ProblemsAnnounce
-	(*LastingProblem)(nil),                // 114: quorate.cluster.v1.LastingProblem
-	(*Disarmed)(nil),                      // 115: quorate.cluster.v1.Disarmed
-	(*MigrationSettings)(nil),             // 116: quorate.cluster.v1.MigrationSettings
-	(*MigrationOptions)(nil),              // 117: quorate.cluster.v1.MigrationOptions
-	(*Network)(nil),                       // 118: quorate.cluster.v1.Network
-	(*VirtualNetwork)(nil),                // 119: quorate.cluster.v1.VirtualNetwork
-	(*Node)(nil),                          // 120: quorate.cluster.v1.Node
-	(*PowerSwitch)(nil),                   // 121: quorate.cluster.v1.PowerSwitch
-	(*Drain)(nil),                         // 122: quorate.cluster.v1.Drain
-	(*Setback)(nil),                       // 123: quorate.cluster.v1.Setback
-	(*Returning)(nil),                     // 124: quorate.cluster.v1.Returning
-	(*Unreached)(nil),                     // 125: quorate.cluster.v1.Unreached
-	(*NodeAddress)(nil),                   // 126: quorate.cluster.v1.NodeAddress
-	(*NodeFacts)(nil),                     // 127: quorate.cluster.v1.NodeFacts
-	(*MachineTypes)(nil),                  // 128: quorate.cluster.v1.MachineTypes
-	(*SanPath)(nil),                       // 129: quorate.cluster.v1.SanPath
-	(*Hardware)(nil),                      // 130: quorate.cluster.v1.Hardware
-	(*NodeTrust)(nil),                     // 131: quorate.cluster.v1.NodeTrust
-	(*Watchdog)(nil),                      // 132: quorate.cluster.v1.Watchdog
-	(*Bridges)(nil),                       // 133: quorate.cluster.v1.Bridges
-	(*Bridge)(nil),                        // 134: quorate.cluster.v1.Bridge
-	(*CpuModel)(nil),                      // 135: quorate.cluster.v1.CpuModel
-	(*Proof)(nil),                         // 136: quorate.cluster.v1.Proof
-	(*Fence)(nil),                         // 137: quorate.cluster.v1.Fence
-	(*Quorum)(nil),                        // 138: quorate.cluster.v1.Quorum
-	(*Disk)(nil),                          // 139: quorate.cluster.v1.Disk
-	(*Claim)(nil),                         // 140: quorate.cluster.v1.Claim
-	(*Volume)(nil),                        // 141: quorate.cluster.v1.Volume
-	(*UnmapStatus)(nil),                   // 142: quorate.cluster.v1.UnmapStatus
-	(*LeftKey)(nil),                       // 143: quorate.cluster.v1.LeftKey
-	(*VolumeStatus)(nil),                  // 144: quorate.cluster.v1.VolumeStatus
-	(*HeldUp)(nil),                        // 145: quorate.cluster.v1.HeldUp
-	(*Pauses)(nil),                        // 146: quorate.cluster.v1.Pauses
-	(*Group)(nil),                         // 147: quorate.cluster.v1.Group
-	(*Watch)(nil),                         // 148: quorate.cluster.v1.Watch
-	(*GuestHealth)(nil),                   // 149: quorate.cluster.v1.GuestHealth
-	(*WatchAnswer)(nil),                   // 150: quorate.cluster.v1.WatchAnswer
-	(*Resource)(nil),                      // 151: quorate.cluster.v1.Resource
-	(*AnyOf)(nil),                         // 152: quorate.cluster.v1.AnyOf
-	(*ResourcePolicy)(nil),                // 153: quorate.cluster.v1.ResourcePolicy
-	(*ResourceStatus)(nil),                // 154: quorate.cluster.v1.ResourceStatus
-	(*Failover)(nil),                      // 155: quorate.cluster.v1.Failover
-	(*GroupPolicy)(nil),                   // 156: quorate.cluster.v1.GroupPolicy
-	(*Affinity)(nil),                      // 157: quorate.cluster.v1.Affinity
-	(*Saving)(nil),                        // 158: quorate.cluster.v1.Saving
-	(*Control)(nil),                       // 159: quorate.cluster.v1.Control
-	(*GroupControl)(nil),                  // 160: quorate.cluster.v1.GroupControl
-	(*GroupControlEnd)(nil),               // 161: quorate.cluster.v1.GroupControlEnd
-	(*GroupTags)(nil),                     // 162: quorate.cluster.v1.GroupTags
-	(*GuestInfo)(nil),                     // 163: quorate.cluster.v1.GuestInfo
-	(*GroupGuest)(nil),                    // 164: quorate.cluster.v1.GroupGuest
-	(*Shutdown)(nil),                      // 165: quorate.cluster.v1.Shutdown
-	(*ShutdownBegin)(nil),                 // 166: quorate.cluster.v1.ShutdownBegin
-	(*ShutdownHold)(nil),                  // 167: quorate.cluster.v1.ShutdownHold
-	(*ShutdownAdvance)(nil),               // 168: quorate.cluster.v1.ShutdownAdvance
-	(*ShutdownNodeBack)(nil),              // 169: quorate.cluster.v1.ShutdownNodeBack
-	(*ShutdownCancel)(nil),                // 170: quorate.cluster.v1.ShutdownCancel
-	(*SavedState)(nil),                    // 171: quorate.cluster.v1.SavedState
-	(*Checkpoints)(nil),                   // 172: quorate.cluster.v1.Checkpoints
-	(*Checkpoint)(nil),                    // 173: quorate.cluster.v1.Checkpoint
-	(*CheckpointDisk)(nil),                // 174: quorate.cluster.v1.CheckpointDisk
-	(*CheckpointRequest)(nil),             // 175: quorate.cluster.v1.CheckpointRequest
-	(*SavedBy)(nil),                       // 176: quorate.cluster.v1.SavedBy
-	(*StorageMove)(nil),                   // 177: quorate.cluster.v1.StorageMove
-	(*Cards)(nil),                         // 178: quorate.cluster.v1.Cards
-	(*GroupStatus)(nil),                   // 179: quorate.cluster.v1.GroupStatus
-	(*MachineSize)(nil),                   // 180: quorate.cluster.v1.MachineSize
-	(*Migration)(nil),                     // 181: quorate.cluster.v1.Migration
-	(*RecordSettings)(nil),                // 182: quorate.cluster.v1.RecordSettings
-	(*Syslog)(nil),                        // 183: quorate.cluster.v1.Syslog
-	(*SyslogRemove)(nil),                  // 184: quorate.cluster.v1.SyslogRemove
-	(*Event)(nil),                         // 185: quorate.cluster.v1.Event
-	(*Applied)(nil),                       // 186: quorate.cluster.v1.Applied
-	(*Result)(nil),                        // 187: quorate.cluster.v1.Result
-	(*Command)(nil),                       // 188: quorate.cluster.v1.Command
-	(*TaskBegin)(nil),                     // 189: quorate.cluster.v1.TaskBegin
-	(*TaskCommit)(nil),                    // 190: quorate.cluster.v1.TaskCommit
-	(*TaskEnd)(nil),                       // 191: quorate.cluster.v1.TaskEnd
-	(*TaskCancel)(nil),                    // 192: quorate.cluster.v1.TaskCancel
-	(*TaskProgress)(nil),                  // 193: quorate.cluster.v1.TaskProgress
-	(*TaskBytes)(nil),                     // 194: quorate.cluster.v1.TaskBytes
-	(*ReplicaYield)(nil),                  // 195: quorate.cluster.v1.ReplicaYield
-	(*LeftoverRemoved)(nil),               // 196: quorate.cluster.v1.LeftoverRemoved
-	(*NotifyAdd)(nil),                     // 197: quorate.cluster.v1.NotifyAdd
-	(*NotifyRemove)(nil),                  // 198: quorate.cluster.v1.NotifyRemove
-	(*NotifyAdvance)(nil),                 // 199: quorate.cluster.v1.NotifyAdvance
-	(*NotifySet)(nil),                     // 200: quorate.cluster.v1.NotifySet
-	(*NotifyTried)(nil),                   // 201: quorate.cluster.v1.NotifyTried
-	(*BackupTargetSet)(nil),               // 202: quorate.cluster.v1.BackupTargetSet
-	(*BackupTargetRemove)(nil),            // 203: quorate.cluster.v1.BackupTargetRemove
-	(*BackupScheduleSet)(nil),             // 204: quorate.cluster.v1.BackupScheduleSet
-	(*BackupScheduleRemove)(nil),          // 205: quorate.cluster.v1.BackupScheduleRemove
-	(*BackupSlot)(nil),                    // 206: quorate.cluster.v1.BackupSlot
-	(*BackupRun)(nil),                     // 207: quorate.cluster.v1.BackupRun
-	(*BackupCancel)(nil),                  // 208: quorate.cluster.v1.BackupCancel
-	(*BackupBegin)(nil),                   // 209: quorate.cluster.v1.BackupBegin
-	(*BackupEnd)(nil),                     // 210: quorate.cluster.v1.BackupEnd
-	(*BackupRead)(nil),                    // 211: quorate.cluster.v1.BackupRead
-	(*BackupChecked)(nil),                 // 212: quorate.cluster.v1.BackupChecked
-	(*BackupReportingSet)(nil),            // 213: quorate.cluster.v1.BackupReportingSet
-	(*BackupReport)(nil),                  // 214: quorate.cluster.v1.BackupReport
-	(*BackupLatest)(nil),                  // 215: quorate.cluster.v1.BackupLatest
-	(*PeerInvite)(nil),                    // 216: quorate.cluster.v1.PeerInvite
-	(*PeerAdd)(nil),                       // 217: quorate.cluster.v1.PeerAdd
-	(*PeerMove)(nil),                      // 218: quorate.cluster.v1.PeerMove
-	(*PeerSet)(nil),                       // 219: quorate.cluster.v1.PeerSet
-	(*PeerRemove)(nil),                    // 220: quorate.cluster.v1.PeerRemove
-	(*PeerHeard)(nil),                     // 221: quorate.cluster.v1.PeerHeard
-	(*SiteAlive)(nil),                     // 222: quorate.cluster.v1.SiteAlive
-	(*ReplicaEnable)(nil),                 // 223: quorate.cluster.v1.ReplicaEnable
-	(*ReplicaDisable)(nil),                // 224: quorate.cluster.v1.ReplicaDisable
-	(*ReplicaDue)(nil),                    // 225: quorate.cluster.v1.ReplicaDue
-	(*ReplicaLate)(nil),                   // 226: quorate.cluster.v1.ReplicaLate
-	(*ReplicaReceive)(nil),                // 227: quorate.cluster.v1.ReplicaReceive
-	(*ReplicaLeave)(nil),                  // 228: quorate.cluster.v1.ReplicaLeave
-	(*ReplicaTake)(nil),                   // 229: quorate.cluster.v1.ReplicaTake
-	(*ReplicaRestore)(nil),                // 230: quorate.cluster.v1.ReplicaRestore
-	(*AuthorityAdd)(nil),                  // 231: quorate.cluster.v1.AuthorityAdd
-	(*AuthorityAdvance)(nil),              // 232: quorate.cluster.v1.AuthorityAdvance
-	(*AdministratorAdd)(nil),              // 233: quorate.cluster.v1.AdministratorAdd
-	(*AdministratorRemove)(nil),           // 234: quorate.cluster.v1.AdministratorRemove
-	(*GossipKey)(nil),                     // 235: quorate.cluster.v1.GossipKey
-	(*ClusterUpgrade)(nil),                // 236: quorate.cluster.v1.ClusterUpgrade
-	(*NodeAdd)(nil),                       // 237: quorate.cluster.v1.NodeAdd
-	(*NodeRemove)(nil),                    // 238: quorate.cluster.v1.NodeRemove
-	(*NodeLeave)(nil),                     // 239: quorate.cluster.v1.NodeLeave
-	(*NodeSet)(nil),                       // 240: quorate.cluster.v1.NodeSet
-	(*NodeDown)(nil),                      // 241: quorate.cluster.v1.NodeDown
-	(*FenceProof)(nil),                    // 242: quorate.cluster.v1.FenceProof
-	(*PowerSet)(nil),                      // 243: quorate.cluster.v1.PowerSet
-	(*PowerCut)(nil),                      // 244: quorate.cluster.v1.PowerCut
-	(*PowerFailed)(nil),                   // 245: quorate.cluster.v1.PowerFailed
-	(*PowerRestored)(nil),                 // 246: quorate.cluster.v1.PowerRestored
-	(*NodeUp)(nil),                        // 247: quorate.cluster.v1.NodeUp
-	(*NodeReport)(nil),                    // 248: quorate.cluster.v1.NodeReport
-	(*DiskAdd)(nil),                       // 249: quorate.cluster.v1.DiskAdd
-	(*DiskClaim)(nil),                     // 250: quorate.cluster.v1.DiskClaim
-	(*PortalAdd)(nil),                     // 251: quorate.cluster.v1.PortalAdd
-	(*PortalRemove)(nil),                  // 252: quorate.cluster.v1.PortalRemove
-	(*DiskRemove)(nil),                    // 253: quorate.cluster.v1.DiskRemove
-	(*QuorumSet)(nil),                     // 254: quorate.cluster.v1.QuorumSet
-	(*WitnessHosted)(nil),                 // 255: quorate.cluster.v1.WitnessHosted
-	(*WitnessDropped)(nil),                // 256: quorate.cluster.v1.WitnessDropped
-	(*CsvEnable)(nil),                     // 257: quorate.cluster.v1.CsvEnable
-	(*VolumeAdd)(nil),                     // 258: quorate.cluster.v1.VolumeAdd
-	(*VolumeAssign)(nil),                  // 259: quorate.cluster.v1.VolumeAssign
-	(*VolumeReport)(nil),                  // 260: quorate.cluster.v1.VolumeReport
-	(*VolumeMove)(nil),                    // 261: quorate.cluster.v1.VolumeMove
-	(*VolumeReleased)(nil),                // 262: quorate.cluster.v1.VolumeReleased
-	(*VolumeMaintenance)(nil),             // 263: quorate.cluster.v1.VolumeMaintenance
-	(*VolumeRemove)(nil),                  // 264: quorate.cluster.v1.VolumeRemove
-	(*VolumeRemoved)(nil),                 // 265: quorate.cluster.v1.VolumeRemoved
-	(*VolumeSet)(nil),                     // 266: quorate.cluster.v1.VolumeSet
-	(*VolumeUnmap)(nil),                   // 267: quorate.cluster.v1.VolumeUnmap
-	(*VolumeGrown)(nil),                   // 268: quorate.cluster.v1.VolumeGrown
-	(*GroupAdd)(nil),                      // 269: quorate.cluster.v1.GroupAdd
-	(*GroupPolicySet)(nil),                // 270: quorate.cluster.v1.GroupPolicySet
-	(*ResourceSet)(nil),                   // 271: quorate.cluster.v1.ResourceSet
-	(*ResourceRemove)(nil),                // 272: quorate.cluster.v1.ResourceRemove
-	(*GroupHealth)(nil),                   // 273: quorate.cluster.v1.GroupHealth
-	(*GroupAnswer)(nil),                   // 274: quorate.cluster.v1.GroupAnswer
-	(*AffinitySet)(nil),                   // 275: quorate.cluster.v1.AffinitySet
-	(*AffinityRemove)(nil),                // 276: quorate.cluster.v1.AffinityRemove
-	(*PlacementSet)(nil),                  // 277: quorate.cluster.v1.PlacementSet
-	(*QuarantineEnd)(nil),                 // 278: quorate.cluster.v1.QuarantineEnd
-	(*BalanceSet)(nil),                    // 279: quorate.cluster.v1.BalanceSet
-	(*NodeClassify)(nil),                  // 280: quorate.cluster.v1.NodeClassify
-	(*UpdateStart)(nil),                   // 281: quorate.cluster.v1.UpdateStart
-	(*UpdateAdvance)(nil),                 // 282: quorate.cluster.v1.UpdateAdvance
-	(*UpdateEnd)(nil),                     // 283: quorate.cluster.v1.UpdateEnd
-	(*UpdateResume)(nil),                  // 284: quorate.cluster.v1.UpdateResume
-	(*UpdateBegun)(nil),                   // 285: quorate.cluster.v1.UpdateBegun
-	(*UpdateProved)(nil),                  // 286: quorate.cluster.v1.UpdateProved
-	(*NetworkPlanSet)(nil),                // 287: quorate.cluster.v1.NetworkPlanSet
-	(*UpdateRan)(nil),                     // 288: quorate.cluster.v1.UpdateRan
-	(*RoomReport)(nil),                    // 289: quorate.cluster.v1.RoomReport
-	(*GroupRemove)(nil),                   // 290: quorate.cluster.v1.GroupRemove
-	(*GroupDesire)(nil),                   // 291: quorate.cluster.v1.GroupDesire
-	(*GroupAssign)(nil),                   // 292: quorate.cluster.v1.GroupAssign
-	(*GroupReport)(nil),                   // 293: quorate.cluster.v1.GroupReport
-	(*GroupSave)(nil),                     // 294: quorate.cluster.v1.GroupSave
-	(*GroupSaved)(nil),                    // 295: quorate.cluster.v1.GroupSaved
-	(*GroupSaveEnd)(nil),                  // 296: quorate.cluster.v1.GroupSaveEnd
-	(*GroupResume)(nil),                   // 297: quorate.cluster.v1.GroupResume
-	(*GroupDiscard)(nil),                  // 298: quorate.cluster.v1.GroupDiscard
-	(*CheckpointCreate)(nil),              // 299: quorate.cluster.v1.CheckpointCreate
-	(*CheckpointRevert)(nil),              // 300: quorate.cluster.v1.CheckpointRevert
-	(*CheckpointRename)(nil),              // 301: quorate.cluster.v1.CheckpointRename
-	(*CheckpointDelete)(nil),              // 302: quorate.cluster.v1.CheckpointDelete
-	(*CheckpointsBegin)(nil),              // 303: quorate.cluster.v1.CheckpointsBegin
-	(*CheckpointsStep)(nil),               // 304: quorate.cluster.v1.CheckpointsStep
-	(*LayerMade)(nil),                     // 305: quorate.cluster.v1.LayerMade
-	(*CheckpointTaken)(nil),               // 306: quorate.cluster.v1.CheckpointTaken
-	(*CheckpointsEnd)(nil),                // 307: quorate.cluster.v1.CheckpointsEnd
-	(*CheckpointsAdopt)(nil),              // 308: quorate.cluster.v1.CheckpointsAdopt
-	(*Fill)(nil),                          // 309: quorate.cluster.v1.Fill
-	(*FillSource)(nil),                    // 310: quorate.cluster.v1.FillSource
-	(*EstateSource)(nil),                  // 311: quorate.cluster.v1.EstateSource
-	(*EstateAccess)(nil),                  // 312: quorate.cluster.v1.EstateAccess
-	(*EstateChoice)(nil),                  // 313: quorate.cluster.v1.EstateChoice
-	(*EstateImport)(nil),                  // 314: quorate.cluster.v1.EstateImport
-	(*EstateItem)(nil),                    // 315: quorate.cluster.v1.EstateItem
-	(*EstateNetwork)(nil),                 // 316: quorate.cluster.v1.EstateNetwork
-	(*EstateSourceSet)(nil),               // 317: quorate.cluster.v1.EstateSourceSet
-	(*EstateSourceRemove)(nil),            // 318: quorate.cluster.v1.EstateSourceRemove
-	(*EstateChoose)(nil),                  // 319: quorate.cluster.v1.EstateChoose
-	(*EstateStep)(nil),                    // 320: quorate.cluster.v1.EstateStep
-	(*EstateEnd)(nil),                     // 321: quorate.cluster.v1.EstateEnd
-	(*ImportSource)(nil),                  // 322: quorate.cluster.v1.ImportSource
-	(*ImportImage)(nil),                   // 323: quorate.cluster.v1.ImportImage
-	(*FillProgress)(nil),                  // 324: quorate.cluster.v1.FillProgress
-	(*FillReport)(nil),                    // 325: quorate.cluster.v1.FillReport
-	(*CheckpointsWarn)(nil),               // 326: quorate.cluster.v1.CheckpointsWarn
-	(*GroupRename)(nil),                   // 327: quorate.cluster.v1.GroupRename
-	(*GroupMove)(nil),                     // 328: quorate.cluster.v1.GroupMove
-	(*MigrationStart)(nil),                // 329: quorate.cluster.v1.MigrationStart
-	(*MigrationBegin)(nil),                // 330: quorate.cluster.v1.MigrationBegin
-	(*MigrationSet)(nil),                  // 331: quorate.cluster.v1.MigrationSet
-	(*StorageMoveStart)(nil),              // 332: quorate.cluster.v1.StorageMoveStart
-	(*StorageMoveBegin)(nil),              // 333: quorate.cluster.v1.StorageMoveBegin
-	(*StorageMoveSwitch)(nil),             // 334: quorate.cluster.v1.StorageMoveSwitch
-	(*StorageMoveFail)(nil),               // 335: quorate.cluster.v1.StorageMoveFail
-	(*StorageMoveEnd)(nil),                // 336: quorate.cluster.v1.StorageMoveEnd
-	(*MigrationSwitch)(nil),               // 337: quorate.cluster.v1.MigrationSwitch
-	(*MigrationEnd)(nil),                  // 338: quorate.cluster.v1.MigrationEnd
-	(*MigrationCancel)(nil),               // 339: quorate.cluster.v1.MigrationCancel
-	(*Note)(nil),                          // 340: quorate.cluster.v1.Note
-	(*NetworkSet)(nil),                    // 341: quorate.cluster.v1.NetworkSet
-	(*MigrationOrder)(nil),                // 342: quorate.cluster.v1.MigrationOrder
-	(*PathsReport)(nil),                   // 343: quorate.cluster.v1.PathsReport
-	(*ClusterSet)(nil),                    // 344: quorate.cluster.v1.ClusterSet
-	(*ProfileReport)(nil),                 // 345: quorate.cluster.v1.ProfileReport
-	(*VirtualNetworkSet)(nil),             // 346: quorate.cluster.v1.VirtualNetworkSet
-	(*VlanList)(nil),                      // 347: quorate.cluster.v1.VlanList
-	(*KnownDirectory)(nil),                // 348: quorate.cluster.v1.KnownDirectory
-	(*NodeDisk)(nil),                      // 349: quorate.cluster.v1.NodeDisk
-	(*VirtualNetworkRemove)(nil),          // 350: quorate.cluster.v1.VirtualNetworkRemove
-	(*NodeDrain)(nil),                     // 351: quorate.cluster.v1.NodeDrain
-	(*NodeDrained)(nil),                   // 352: quorate.cluster.v1.NodeDrained
-	(*NodeResume)(nil),                    // 353: quorate.cluster.v1.NodeResume
-	(*DrainHold)(nil),                     // 354: quorate.cluster.v1.DrainHold
-	(*DrainWaits)(nil),                    // 355: quorate.cluster.v1.DrainWaits
-	(*NodeReturned)(nil),                  // 356: quorate.cluster.v1.NodeReturned
-	(*Disarm)(nil),                        // 357: quorate.cluster.v1.Disarm
-	(*DisarmLeft)(nil),                    // 358: quorate.cluster.v1.DisarmLeft
-	(*Arm)(nil),                           // 359: quorate.cluster.v1.Arm
-	(*NodeHeld)(nil),                      // 360: quorate.cluster.v1.NodeHeld
-	(*TrashSet)(nil),                      // 361: quorate.cluster.v1.TrashSet
-	(*MachineIdentity)(nil),               // 362: quorate.cluster.v1.MachineIdentity
-	(*GroupIdentify)(nil),                 // 363: quorate.cluster.v1.GroupIdentify
-	(*GroupVolumes)(nil),                  // 364: quorate.cluster.v1.GroupVolumes
-	(*Quota)(nil),                         // 365: quorate.cluster.v1.Quota
-	(*QuotaRemove)(nil),                   // 366: quorate.cluster.v1.QuotaRemove
-	(*QuotaReservation)(nil),              // 367: quorate.cluster.v1.QuotaReservation
-	(*QuotaRelease)(nil),                  // 368: quorate.cluster.v1.QuotaRelease
-	(*GroupFiles)(nil),                    // 369: quorate.cluster.v1.GroupFiles
-	(*ServerSettings)(nil),                // 370: quorate.cluster.v1.ServerSettings
-	(*Ups)(nil),                           // 371: quorate.cluster.v1.Ups
-	(*UpsCheck)(nil),                      // 372: quorate.cluster.v1.UpsCheck
-	(*ConsoleCertificate)(nil),            // 373: quorate.cluster.v1.ConsoleCertificate
-	(*AcmeAccount)(nil),                   // 374: quorate.cluster.v1.AcmeAccount
-	(*ConsoleCertificateSet)(nil),         // 375: quorate.cluster.v1.ConsoleCertificateSet
-	(*SigningRequest)(nil),                // 376: quorate.cluster.v1.SigningRequest
-	nil,                                   // 377: quorate.cluster.v1.State.NodesEntry
-	nil,                                   // 378: quorate.cluster.v1.State.DisksEntry
-	nil,                                   // 379: quorate.cluster.v1.State.VolumesEntry
-	nil,                                   // 380: quorate.cluster.v1.State.GroupsEntry
-	nil,                                   // 381: quorate.cluster.v1.State.NetworksEntry
-	nil,                                   // 382: quorate.cluster.v1.State.VirtualNetworksEntry
-	nil,                                   // 383: quorate.cluster.v1.State.AffinitiesEntry
-	nil,                                   // 384: quorate.cluster.v1.State.NotifyEntry
-	nil,                                   // 385: quorate.cluster.v1.State.PeersEntry
-	nil,                                   // 386: quorate.cluster.v1.State.ReplicasEntry
-	nil,                                   // 387: quorate.cluster.v1.State.BackupTargetsEntry
-	nil,                                   // 388: quorate.cluster.v1.State.BackupSchedulesEntry
-	nil,                                   // 389: quorate.cluster.v1.State.TasksEntry
-	nil,                                   // 390: quorate.cluster.v1.State.AccountsEntry
-	nil,                                   // 391: quorate.cluster.v1.State.UserDirectoriesEntry
-	nil,                                   // 392: quorate.cluster.v1.State.SessionsEntry
-	nil,                                   // 393: quorate.cluster.v1.State.EstateSourcesEntry
-	nil,                                   // 394: quorate.cluster.v1.State.AnnouncedProblemsEntry
-	nil,                                   // 395: quorate.cluster.v1.BackupSchedule.RemovedEntry
-	nil,                                   // 396: quorate.cluster.v1.Backups.LatestEntry
-	nil,                                   // 397: quorate.cluster.v1.Backups.FailedEntry
-	nil,                                   // 398: quorate.cluster.v1.Backups.CodedFailedEntry
-	nil,                                   // 399: quorate.cluster.v1.Backups.ChecksEntry
-	nil,                                   // 400: quorate.cluster.v1.Baseline.LinksEntry
-	nil,                                   // 401: quorate.cluster.v1.Baseline.KernelPathsEntry
-	nil,                                   // 402: quorate.cluster.v1.NodeFindings.FilesEntry
-	nil,                                   // 403: quorate.cluster.v1.NodeFindings.CpuModelsEntry
-	nil,                                   // 404: quorate.cluster.v1.TargetCheck.LostPointsEntry
-	nil,                                   // 405: quorate.cluster.v1.ChecksReport.MachinesEntry
-	nil,                                   // 406: quorate.cluster.v1.ReplicaChecks.MachinesEntry
-	nil,                                   // 407: quorate.cluster.v1.VirtualNetwork.NodesEntry
-	nil,                                   // 408: quorate.cluster.v1.Node.UplinkSetbacksEntry
-	nil,                                   // 409: quorate.cluster.v1.PowerSwitch.OptionsEntry
-	nil,                                   // 410: quorate.cluster.v1.Drain.SetbacksEntry
-	nil,                                   // 411: quorate.cluster.v1.Returning.SetbacksEntry
-	nil,                                   // 412: quorate.cluster.v1.Bridges.NetworksEntry
-	nil,                                   // 413: quorate.cluster.v1.Disk.NodeUrlsEntry
-	nil,                                   // 414: quorate.cluster.v1.Volume.StatusEntry
-	nil,                                   // 415: quorate.cluster.v1.Resource.SettingsEntry
-	nil,                                   // 416: quorate.cluster.v1.Shutdown.AwaitedEntry
-	nil,                                   // 417: quorate.cluster.v1.Shutdown.EpochsEntry
-	nil,                                   // 418: quorate.cluster.v1.Fill.NamesEntry
-	nil,                                   // 419: quorate.cluster.v1.EstateSource.NetworksEntry
-	nil,                                   // 420: quorate.cluster.v1.EstateSource.ChoicesEntry
-	nil,                                   // 421: quorate.cluster.v1.EstateImport.StoredNetworksEntry
-	nil,                                   // 422: quorate.cluster.v1.EstateChoose.NetworksEntry
-	nil,                                   // 423: quorate.cluster.v1.EstateChoose.ChoicesEntry
-	nil,                                   // 424: quorate.cluster.v1.ImportSource.ImagesEntry
-	nil,                                   // 425: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*netplanpb.NetworkPlan)(nil),         // 426: quorate.netplan.v1.NetworkPlan
-	(*messagepb.Message)(nil),             // 427: quorate.Message
-	(*descriptorpb.FieldOptions)(nil),     // 428: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 429: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 430: google.protobuf.MessageOptions
+	(SilenceCause)(0),                     // 11: quorate.cluster.v1.SilenceCause
+	(DrainForce)(0),                       // 12: quorate.cluster.v1.DrainForce
+	(UplinkState)(0),                      // 13: quorate.cluster.v1.UplinkState
+	(ProofKind)(0),                        // 14: quorate.cluster.v1.ProofKind
+	(QuorumMode)(0),                       // 15: quorate.cluster.v1.QuorumMode
+	(DiskRole)(0),                         // 16: quorate.cluster.v1.DiskRole
+	(Desire)(0),                           // 17: quorate.cluster.v1.Desire
+	(GroupState)(0),                       // 18: quorate.cluster.v1.GroupState
+	(WatchAct)(0),                         // 19: quorate.cluster.v1.WatchAct
+	(Health)(0),                           // 20: quorate.cluster.v1.Health
+	(Priority)(0),                         // 21: quorate.cluster.v1.Priority
+	(Failback)(0),                         // 22: quorate.cluster.v1.Failback
+	(AffinityKind)(0),                     // 23: quorate.cluster.v1.AffinityKind
+	(ShutdownPhase)(0),                    // 24: quorate.cluster.v1.ShutdownPhase
+	(StorageStep)(0),                      // 25: quorate.cluster.v1.StorageStep
+	(Ending)(0),                           // 26: quorate.cluster.v1.Ending
+	(Code)(0),                             // 27: quorate.cluster.v1.Code
+	(*State)(nil),                         // 28: quorate.cluster.v1.State
+	(*Task)(nil),                          // 29: quorate.cluster.v1.Task
+	(*Tasks)(nil),                         // 30: quorate.cluster.v1.Tasks
+	(*Leftover)(nil),                      // 31: quorate.cluster.v1.Leftover
+	(*NotifyTarget)(nil),                  // 32: quorate.cluster.v1.NotifyTarget
+	(*NotifyOutcome)(nil),                 // 33: quorate.cluster.v1.NotifyOutcome
+	(*Mail)(nil),                          // 34: quorate.cluster.v1.Mail
+	(*NotifyProgress)(nil),                // 35: quorate.cluster.v1.NotifyProgress
+	(*Incident)(nil),                      // 36: quorate.cluster.v1.Incident
+	(*IncidentFault)(nil),                 // 37: quorate.cluster.v1.IncidentFault
+	(*IncidentMessage)(nil),               // 38: quorate.cluster.v1.IncidentMessage
+	(*NotifyRepeat)(nil),                  // 39: quorate.cluster.v1.NotifyRepeat
+	(*BackupTarget)(nil),                  // 40: quorate.cluster.v1.BackupTarget
+	(*BackupArchive)(nil),                 // 41: quorate.cluster.v1.BackupArchive
+	(*BackupSchedule)(nil),                // 42: quorate.cluster.v1.BackupSchedule
+	(*BackupVerification)(nil),            // 43: quorate.cluster.v1.BackupVerification
+	(*BackupCheck)(nil),                   // 44: quorate.cluster.v1.BackupCheck
+	(*BackupReporting)(nil),               // 45: quorate.cluster.v1.BackupReporting
+	(*BackupKeep)(nil),                    // 46: quorate.cluster.v1.BackupKeep
+	(*Backups)(nil),                       // 47: quorate.cluster.v1.Backups
+	(*BackupJob)(nil),                     // 48: quorate.cluster.v1.BackupJob
+	(*BackupAttempt)(nil),                 // 49: quorate.cluster.v1.BackupAttempt
+	(*BackupPoint)(nil),                   // 50: quorate.cluster.v1.BackupPoint
+	(*Peer)(nil),                          // 51: quorate.cluster.v1.Peer
+	(*Invitation)(nil),                    // 52: quorate.cluster.v1.Invitation
+	(*Alive)(nil),                         // 53: quorate.cluster.v1.Alive
+	(*Replica)(nil),                       // 54: quorate.cluster.v1.Replica
+	(*ReplicaStanding)(nil),               // 55: quorate.cluster.v1.ReplicaStanding
+	(*Stamp)(nil),                         // 56: quorate.cluster.v1.Stamp
+	(*FailoverRecord)(nil),                // 57: quorate.cluster.v1.FailoverRecord
+	(*ProofStamp)(nil),                    // 58: quorate.cluster.v1.ProofStamp
+	(*FailoverGroup)(nil),                 // 59: quorate.cluster.v1.FailoverGroup
+	(*Cluster)(nil),                       // 60: quorate.cluster.v1.Cluster
+	(*Trust)(nil),                         // 61: quorate.cluster.v1.Trust
+	(*Authority)(nil),                     // 62: quorate.cluster.v1.Authority
+	(*Grant)(nil),                         // 63: quorate.cluster.v1.Grant
+	(*Account)(nil),                       // 64: quorate.cluster.v1.Account
+	(*SecondFactor)(nil),                  // 65: quorate.cluster.v1.SecondFactor
+	(*UserDirectory)(nil),                 // 66: quorate.cluster.v1.UserDirectory
+	(*LdapSettings)(nil),                  // 67: quorate.cluster.v1.LdapSettings
+	(*OidcSettings)(nil),                  // 68: quorate.cluster.v1.OidcSettings
+	(*DirectoryGroup)(nil),                // 69: quorate.cluster.v1.DirectoryGroup
+	(*AccountAdd)(nil),                    // 70: quorate.cluster.v1.AccountAdd
+	(*AccountSet)(nil),                    // 71: quorate.cluster.v1.AccountSet
+	(*AccountRemove)(nil),                 // 72: quorate.cluster.v1.AccountRemove
+	(*AccountSignIn)(nil),                 // 73: quorate.cluster.v1.AccountSignIn
+	(*AccountWrongCodes)(nil),             // 74: quorate.cluster.v1.AccountWrongCodes
+	(*SignInPolicy)(nil),                  // 75: quorate.cluster.v1.SignInPolicy
+	(*SignInPolicySet)(nil),               // 76: quorate.cluster.v1.SignInPolicySet
+	(*Session)(nil),                       // 77: quorate.cluster.v1.Session
+	(*UserSessions)(nil),                  // 78: quorate.cluster.v1.UserSessions
+	(*SessionsSeen)(nil),                  // 79: quorate.cluster.v1.SessionsSeen
+	(*AccessEnd)(nil),                     // 80: quorate.cluster.v1.AccessEnd
+	(*Submission)(nil),                    // 81: quorate.cluster.v1.Submission
+	(*SubmissionResult)(nil),              // 82: quorate.cluster.v1.SubmissionResult
+	(*ConsoleKey)(nil),                    // 83: quorate.cluster.v1.ConsoleKey
+	(*AccountRecheck)(nil),                // 84: quorate.cluster.v1.AccountRecheck
+	(*UserDirectorySet)(nil),              // 85: quorate.cluster.v1.UserDirectorySet
+	(*UserDirectoryRemove)(nil),           // 86: quorate.cluster.v1.UserDirectoryRemove
+	(*UserDirectoryGrant)(nil),            // 87: quorate.cluster.v1.UserDirectoryGrant
+	(*Administrator)(nil),                 // 88: quorate.cluster.v1.Administrator
+	(*Update)(nil),                        // 89: quorate.cluster.v1.Update
+	(*NetworkChange)(nil),                 // 90: quorate.cluster.v1.NetworkChange
+	(*NodeImage)(nil),                     // 91: quorate.cluster.v1.NodeImage
+	(*ImageChange)(nil),                   // 92: quorate.cluster.v1.ImageChange
+	(*ImageTrial)(nil),                    // 93: quorate.cluster.v1.ImageTrial
+	(*Baseline)(nil),                      // 94: quorate.cluster.v1.Baseline
+	(*BridgeVlans)(nil),                   // 95: quorate.cluster.v1.BridgeVlans
+	(*UpdateNode)(nil),                    // 96: quorate.cluster.v1.UpdateNode
+	(*BalanceSettings)(nil),               // 97: quorate.cluster.v1.BalanceSettings
+	(*BalanceHours)(nil),                  // 98: quorate.cluster.v1.BalanceHours
+	(*BalanceRule)(nil),                   // 99: quorate.cluster.v1.BalanceRule
+	(*PlacementSettings)(nil),             // 100: quorate.cluster.v1.PlacementSettings
+	(*Shortage)(nil),                      // 101: quorate.cluster.v1.Shortage
+	(*NodeChecks)(nil),                    // 102: quorate.cluster.v1.NodeChecks
+	(*NodeFindings)(nil),                  // 103: quorate.cluster.v1.NodeFindings
+	(*HardwareFinding)(nil),               // 104: quorate.cluster.v1.HardwareFinding
+	(*TargetCheck)(nil),                   // 105: quorate.cluster.v1.TargetCheck
+	(*CertificateCheck)(nil),              // 106: quorate.cluster.v1.CertificateCheck
+	(*MachineCheck)(nil),                  // 107: quorate.cluster.v1.MachineCheck
+	(*ReplicaCheck)(nil),                  // 108: quorate.cluster.v1.ReplicaCheck
+	(*ChecksReport)(nil),                  // 109: quorate.cluster.v1.ChecksReport
+	(*ChecksAge)(nil),                     // 110: quorate.cluster.v1.ChecksAge
+	(*ReplicaChecks)(nil),                 // 111: quorate.cluster.v1.ReplicaChecks
+	(*Acknowledgement)(nil),               // 112: quorate.cluster.v1.Acknowledgement
+	(*AcknowledgementRemove)(nil),         // 113: quorate.cluster.v1.AcknowledgementRemove
+	(*ProblemsAnnounce)(nil),              // 114: quorate.cluster.v1.ProblemsAnnounce
+	(*LastingProblem)(nil),                // 115: quorate.cluster.v1.LastingProblem
+	(*Disarmed)(nil),                      // 116: quorate.cluster.v1.Disarmed
+	(*MigrationSettings)(nil),             // 117: quorate.cluster.v1.MigrationSettings
+	(*MigrationOptions)(nil),              // 118: quorate.cluster.v1.MigrationOptions
+	(*Network)(nil),                       // 119: quorate.cluster.v1.Network
+	(*VirtualNetwork)(nil),                // 120: quorate.cluster.v1.VirtualNetwork
+	(*Node)(nil),                          // 121: quorate.cluster.v1.Node
+	(*Silence)(nil),                       // 122: quorate.cluster.v1.Silence
+	(*NodeSilence)(nil),                   // 123: quorate.cluster.v1.NodeSilence
+	(*PowerSwitch)(nil),                   // 124: quorate.cluster.v1.PowerSwitch
+	(*Drain)(nil),                         // 125: quorate.cluster.v1.Drain
+	(*Setback)(nil),                       // 126: quorate.cluster.v1.Setback
+	(*Returning)(nil),                     // 127: quorate.cluster.v1.Returning
+	(*Unreached)(nil),                     // 128: quorate.cluster.v1.Unreached
+	(*NodeAddress)(nil),                   // 129: quorate.cluster.v1.NodeAddress
+	(*NodeFacts)(nil),                     // 130: quorate.cluster.v1.NodeFacts
+	(*MachineTypes)(nil),                  // 131: quorate.cluster.v1.MachineTypes
+	(*SanPath)(nil),                       // 132: quorate.cluster.v1.SanPath
+	(*Hardware)(nil),                      // 133: quorate.cluster.v1.Hardware
+	(*NodeTrust)(nil),                     // 134: quorate.cluster.v1.NodeTrust
+	(*Watchdog)(nil),                      // 135: quorate.cluster.v1.Watchdog
+	(*Bridges)(nil),                       // 136: quorate.cluster.v1.Bridges
+	(*Bridge)(nil),                        // 137: quorate.cluster.v1.Bridge
+	(*CpuModel)(nil),                      // 138: quorate.cluster.v1.CpuModel
+	(*Proof)(nil),                         // 139: quorate.cluster.v1.Proof
+	(*Fence)(nil),                         // 140: quorate.cluster.v1.Fence
+	(*Quorum)(nil),                        // 141: quorate.cluster.v1.Quorum
+	(*Disk)(nil),                          // 142: quorate.cluster.v1.Disk
+	(*Claim)(nil),                         // 143: quorate.cluster.v1.Claim
+	(*Volume)(nil),                        // 144: quorate.cluster.v1.Volume
+	(*UnmapStatus)(nil),                   // 145: quorate.cluster.v1.UnmapStatus
+	(*LeftKey)(nil),                       // 146: quorate.cluster.v1.LeftKey
+	(*VolumeStatus)(nil),                  // 147: quorate.cluster.v1.VolumeStatus
+	(*HeldUp)(nil),                        // 148: quorate.cluster.v1.HeldUp
+	(*Pauses)(nil),                        // 149: quorate.cluster.v1.Pauses
+	(*Group)(nil),                         // 150: quorate.cluster.v1.Group
+	(*Watch)(nil),                         // 151: quorate.cluster.v1.Watch
+	(*GuestHealth)(nil),                   // 152: quorate.cluster.v1.GuestHealth
+	(*WatchAnswer)(nil),                   // 153: quorate.cluster.v1.WatchAnswer
+	(*Resource)(nil),                      // 154: quorate.cluster.v1.Resource
+	(*AnyOf)(nil),                         // 155: quorate.cluster.v1.AnyOf
+	(*ResourcePolicy)(nil),                // 156: quorate.cluster.v1.ResourcePolicy
+	(*ResourceStatus)(nil),                // 157: quorate.cluster.v1.ResourceStatus
+	(*Failover)(nil),                      // 158: quorate.cluster.v1.Failover
+	(*GroupPolicy)(nil),                   // 159: quorate.cluster.v1.GroupPolicy
+	(*Affinity)(nil),                      // 160: quorate.cluster.v1.Affinity
+	(*Saving)(nil),                        // 161: quorate.cluster.v1.Saving
+	(*Control)(nil),                       // 162: quorate.cluster.v1.Control
+	(*GroupControl)(nil),                  // 163: quorate.cluster.v1.GroupControl
+	(*GroupControlEnd)(nil),               // 164: quorate.cluster.v1.GroupControlEnd
+	(*GroupTags)(nil),                     // 165: quorate.cluster.v1.GroupTags
+	(*GuestInfo)(nil),                     // 166: quorate.cluster.v1.GuestInfo
+	(*GroupGuest)(nil),                    // 167: quorate.cluster.v1.GroupGuest
+	(*Shutdown)(nil),                      // 168: quorate.cluster.v1.Shutdown
+	(*ShutdownBegin)(nil),                 // 169: quorate.cluster.v1.ShutdownBegin
+	(*ShutdownHold)(nil),                  // 170: quorate.cluster.v1.ShutdownHold
+	(*ShutdownAdvance)(nil),               // 171: quorate.cluster.v1.ShutdownAdvance
+	(*ShutdownNodeBack)(nil),              // 172: quorate.cluster.v1.ShutdownNodeBack
+	(*ShutdownCancel)(nil),                // 173: quorate.cluster.v1.ShutdownCancel
+	(*SavedState)(nil),                    // 174: quorate.cluster.v1.SavedState
+	(*Checkpoints)(nil),                   // 175: quorate.cluster.v1.Checkpoints
+	(*Checkpoint)(nil),                    // 176: quorate.cluster.v1.Checkpoint
+	(*CheckpointDisk)(nil),                // 177: quorate.cluster.v1.CheckpointDisk
+	(*CheckpointRequest)(nil),             // 178: quorate.cluster.v1.CheckpointRequest
+	(*SavedBy)(nil),                       // 179: quorate.cluster.v1.SavedBy
+	(*StorageMove)(nil),                   // 180: quorate.cluster.v1.StorageMove
+	(*Cards)(nil),                         // 181: quorate.cluster.v1.Cards
+	(*GroupStatus)(nil),                   // 182: quorate.cluster.v1.GroupStatus
+	(*MachineSize)(nil),                   // 183: quorate.cluster.v1.MachineSize
+	(*Migration)(nil),                     // 184: quorate.cluster.v1.Migration
+	(*RecordSettings)(nil),                // 185: quorate.cluster.v1.RecordSettings
+	(*Syslog)(nil),                        // 186: quorate.cluster.v1.Syslog
+	(*SyslogRemove)(nil),                  // 187: quorate.cluster.v1.SyslogRemove
+	(*Event)(nil),                         // 188: quorate.cluster.v1.Event
+	(*Applied)(nil),                       // 189: quorate.cluster.v1.Applied
+	(*Result)(nil),                        // 190: quorate.cluster.v1.Result
+	(*Command)(nil),                       // 191: quorate.cluster.v1.Command
+	(*TaskBegin)(nil),                     // 192: quorate.cluster.v1.TaskBegin
+	(*TaskCommit)(nil),                    // 193: quorate.cluster.v1.TaskCommit
+	(*TaskEnd)(nil),                       // 194: quorate.cluster.v1.TaskEnd
+	(*TaskCancel)(nil),                    // 195: quorate.cluster.v1.TaskCancel
+	(*TaskProgress)(nil),                  // 196: quorate.cluster.v1.TaskProgress
+	(*TaskBytes)(nil),                     // 197: quorate.cluster.v1.TaskBytes
+	(*ReplicaYield)(nil),                  // 198: quorate.cluster.v1.ReplicaYield
+	(*LeftoverRemoved)(nil),               // 199: quorate.cluster.v1.LeftoverRemoved
+	(*NotifyAdd)(nil),                     // 200: quorate.cluster.v1.NotifyAdd
+	(*NotifyRemove)(nil),                  // 201: quorate.cluster.v1.NotifyRemove
+	(*NotifyAdvance)(nil),                 // 202: quorate.cluster.v1.NotifyAdvance
+	(*NotifySet)(nil),                     // 203: quorate.cluster.v1.NotifySet
+	(*NotifyTried)(nil),                   // 204: quorate.cluster.v1.NotifyTried
+	(*BackupTargetSet)(nil),               // 205: quorate.cluster.v1.BackupTargetSet
+	(*BackupTargetRemove)(nil),            // 206: quorate.cluster.v1.BackupTargetRemove
+	(*BackupScheduleSet)(nil),             // 207: quorate.cluster.v1.BackupScheduleSet
+	(*BackupScheduleRemove)(nil),          // 208: quorate.cluster.v1.BackupScheduleRemove
+	(*BackupSlot)(nil),                    // 209: quorate.cluster.v1.BackupSlot
+	(*BackupRun)(nil),                     // 210: quorate.cluster.v1.BackupRun
+	(*BackupCancel)(nil),                  // 211: quorate.cluster.v1.BackupCancel
+	(*BackupBegin)(nil),                   // 212: quorate.cluster.v1.BackupBegin
+	(*BackupEnd)(nil),                     // 213: quorate.cluster.v1.BackupEnd
+	(*BackupRead)(nil),                    // 214: quorate.cluster.v1.BackupRead
+	(*BackupChecked)(nil),                 // 215: quorate.cluster.v1.BackupChecked
+	(*BackupReportingSet)(nil),            // 216: quorate.cluster.v1.BackupReportingSet
+	(*BackupReport)(nil),                  // 217: quorate.cluster.v1.BackupReport
+	(*BackupLatest)(nil),                  // 218: quorate.cluster.v1.BackupLatest
+	(*PeerInvite)(nil),                    // 219: quorate.cluster.v1.PeerInvite
+	(*PeerAdd)(nil),                       // 220: quorate.cluster.v1.PeerAdd
+	(*PeerMove)(nil),                      // 221: quorate.cluster.v1.PeerMove
+	(*PeerSet)(nil),                       // 222: quorate.cluster.v1.PeerSet
+	(*PeerRemove)(nil),                    // 223: quorate.cluster.v1.PeerRemove
+	(*PeerHeard)(nil),                     // 224: quorate.cluster.v1.PeerHeard
+	(*SiteAlive)(nil),                     // 225: quorate.cluster.v1.SiteAlive
+	(*ReplicaEnable)(nil),                 // 226: quorate.cluster.v1.ReplicaEnable
+	(*ReplicaDisable)(nil),                // 227: quorate.cluster.v1.ReplicaDisable
+	(*ReplicaDue)(nil),                    // 228: quorate.cluster.v1.ReplicaDue
+	(*ReplicaLate)(nil),                   // 229: quorate.cluster.v1.ReplicaLate
+	(*ReplicaReceive)(nil),                // 230: quorate.cluster.v1.ReplicaReceive
+	(*ReplicaLeave)(nil),                  // 231: quorate.cluster.v1.ReplicaLeave
+	(*ReplicaTake)(nil),                   // 232: quorate.cluster.v1.ReplicaTake
+	(*ReplicaRestore)(nil),                // 233: quorate.cluster.v1.ReplicaRestore
+	(*AuthorityAdd)(nil),                  // 234: quorate.cluster.v1.AuthorityAdd
+	(*AuthorityAdvance)(nil),              // 235: quorate.cluster.v1.AuthorityAdvance
+	(*AdministratorAdd)(nil),              // 236: quorate.cluster.v1.AdministratorAdd
+	(*AdministratorRemove)(nil),           // 237: quorate.cluster.v1.AdministratorRemove
+	(*GossipKey)(nil),                     // 238: quorate.cluster.v1.GossipKey
+	(*ClusterUpgrade)(nil),                // 239: quorate.cluster.v1.ClusterUpgrade
+	(*NodeAdd)(nil),                       // 240: quorate.cluster.v1.NodeAdd
+	(*NodeRemove)(nil),                    // 241: quorate.cluster.v1.NodeRemove
+	(*NodeLeave)(nil),                     // 242: quorate.cluster.v1.NodeLeave
+	(*NodeSet)(nil),                       // 243: quorate.cluster.v1.NodeSet
+	(*NodeDown)(nil),                      // 244: quorate.cluster.v1.NodeDown
+	(*FenceProof)(nil),                    // 245: quorate.cluster.v1.FenceProof
+	(*PowerSet)(nil),                      // 246: quorate.cluster.v1.PowerSet
+	(*PowerCut)(nil),                      // 247: quorate.cluster.v1.PowerCut
+	(*PowerFailed)(nil),                   // 248: quorate.cluster.v1.PowerFailed
+	(*PowerRestored)(nil),                 // 249: quorate.cluster.v1.PowerRestored
+	(*NodeUp)(nil),                        // 250: quorate.cluster.v1.NodeUp
+	(*NodeReport)(nil),                    // 251: quorate.cluster.v1.NodeReport
+	(*DiskAdd)(nil),                       // 252: quorate.cluster.v1.DiskAdd
+	(*DiskClaim)(nil),                     // 253: quorate.cluster.v1.DiskClaim
+	(*PortalAdd)(nil),                     // 254: quorate.cluster.v1.PortalAdd
+	(*PortalRemove)(nil),                  // 255: quorate.cluster.v1.PortalRemove
+	(*DiskRemove)(nil),                    // 256: quorate.cluster.v1.DiskRemove
+	(*QuorumSet)(nil),                     // 257: quorate.cluster.v1.QuorumSet
+	(*WitnessHosted)(nil),                 // 258: quorate.cluster.v1.WitnessHosted
+	(*WitnessDropped)(nil),                // 259: quorate.cluster.v1.WitnessDropped
+	(*CsvEnable)(nil),                     // 260: quorate.cluster.v1.CsvEnable
+	(*VolumeAdd)(nil),                     // 261: quorate.cluster.v1.VolumeAdd
+	(*VolumeAssign)(nil),                  // 262: quorate.cluster.v1.VolumeAssign
+	(*VolumeReport)(nil),                  // 263: quorate.cluster.v1.VolumeReport
+	(*VolumeMove)(nil),                    // 264: quorate.cluster.v1.VolumeMove
+	(*VolumeReleased)(nil),                // 265: quorate.cluster.v1.VolumeReleased
+	(*VolumeMaintenance)(nil),             // 266: quorate.cluster.v1.VolumeMaintenance
+	(*VolumeRemove)(nil),                  // 267: quorate.cluster.v1.VolumeRemove
+	(*VolumeRemoved)(nil),                 // 268: quorate.cluster.v1.VolumeRemoved
+	(*VolumeSet)(nil),                     // 269: quorate.cluster.v1.VolumeSet
+	(*VolumeUnmap)(nil),                   // 270: quorate.cluster.v1.VolumeUnmap
+	(*VolumeGrown)(nil),                   // 271: quorate.cluster.v1.VolumeGrown
+	(*GroupAdd)(nil),                      // 272: quorate.cluster.v1.GroupAdd
+	(*GroupPolicySet)(nil),                // 273: quorate.cluster.v1.GroupPolicySet
+	(*ResourceSet)(nil),                   // 274: quorate.cluster.v1.ResourceSet
+	(*ResourceRemove)(nil),                // 275: quorate.cluster.v1.ResourceRemove
+	(*GroupHealth)(nil),                   // 276: quorate.cluster.v1.GroupHealth
+	(*GroupAnswer)(nil),                   // 277: quorate.cluster.v1.GroupAnswer
+	(*AffinitySet)(nil),                   // 278: quorate.cluster.v1.AffinitySet
+	(*AffinityRemove)(nil),                // 279: quorate.cluster.v1.AffinityRemove
+	(*PlacementSet)(nil),                  // 280: quorate.cluster.v1.PlacementSet
+	(*QuarantineEnd)(nil),                 // 281: quorate.cluster.v1.QuarantineEnd
+	(*BalanceSet)(nil),                    // 282: quorate.cluster.v1.BalanceSet
+	(*NodeClassify)(nil),                  // 283: quorate.cluster.v1.NodeClassify
+	(*UpdateStart)(nil),                   // 284: quorate.cluster.v1.UpdateStart
+	(*UpdateAdvance)(nil),                 // 285: quorate.cluster.v1.UpdateAdvance
+	(*UpdateEnd)(nil),                     // 286: quorate.cluster.v1.UpdateEnd
+	(*UpdateResume)(nil),                  // 287: quorate.cluster.v1.UpdateResume
+	(*UpdateBegun)(nil),                   // 288: quorate.cluster.v1.UpdateBegun
+	(*UpdateProved)(nil),                  // 289: quorate.cluster.v1.UpdateProved
+	(*NetworkPlanSet)(nil),                // 290: quorate.cluster.v1.NetworkPlanSet
+	(*UpdateRan)(nil),                     // 291: quorate.cluster.v1.UpdateRan
+	(*RoomReport)(nil),                    // 292: quorate.cluster.v1.RoomReport
+	(*GroupRemove)(nil),                   // 293: quorate.cluster.v1.GroupRemove
+	(*GroupDesire)(nil),                   // 294: quorate.cluster.v1.GroupDesire
+	(*GroupAssign)(nil),                   // 295: quorate.cluster.v1.GroupAssign
+	(*GroupReport)(nil),                   // 296: quorate.cluster.v1.GroupReport
+	(*GroupSave)(nil),                     // 297: quorate.cluster.v1.GroupSave
+	(*GroupSaved)(nil),                    // 298: quorate.cluster.v1.GroupSaved
+	(*GroupSaveEnd)(nil),                  // 299: quorate.cluster.v1.GroupSaveEnd
+	(*GroupResume)(nil),                   // 300: quorate.cluster.v1.GroupResume
+	(*GroupDiscard)(nil),                  // 301: quorate.cluster.v1.GroupDiscard
+	(*CheckpointCreate)(nil),              // 302: quorate.cluster.v1.CheckpointCreate
+	(*CheckpointRevert)(nil),              // 303: quorate.cluster.v1.CheckpointRevert
+	(*CheckpointRename)(nil),              // 304: quorate.cluster.v1.CheckpointRename
+	(*CheckpointDelete)(nil),              // 305: quorate.cluster.v1.CheckpointDelete
+	(*CheckpointsBegin)(nil),              // 306: quorate.cluster.v1.CheckpointsBegin
+	(*CheckpointsStep)(nil),               // 307: quorate.cluster.v1.CheckpointsStep
+	(*LayerMade)(nil),                     // 308: quorate.cluster.v1.LayerMade
+	(*CheckpointTaken)(nil),               // 309: quorate.cluster.v1.CheckpointTaken
+	(*CheckpointsEnd)(nil),                // 310: quorate.cluster.v1.CheckpointsEnd
+	(*CheckpointsAdopt)(nil),              // 311: quorate.cluster.v1.CheckpointsAdopt
+	(*Fill)(nil),                          // 312: quorate.cluster.v1.Fill
+	(*FillSource)(nil),                    // 313: quorate.cluster.v1.FillSource
+	(*EstateSource)(nil),                  // 314: quorate.cluster.v1.EstateSource
+	(*EstateAccess)(nil),                  // 315: quorate.cluster.v1.EstateAccess
+	(*EstateChoice)(nil),                  // 316: quorate.cluster.v1.EstateChoice
+	(*EstateImport)(nil),                  // 317: quorate.cluster.v1.EstateImport
+	(*EstateItem)(nil),                    // 318: quorate.cluster.v1.EstateItem
+	(*EstateNetwork)(nil),                 // 319: quorate.cluster.v1.EstateNetwork
+	(*EstateSourceSet)(nil),               // 320: quorate.cluster.v1.EstateSourceSet
+	(*EstateSourceRemove)(nil),            // 321: quorate.cluster.v1.EstateSourceRemove
+	(*EstateChoose)(nil),                  // 322: quorate.cluster.v1.EstateChoose
+	(*EstateStep)(nil),                    // 323: quorate.cluster.v1.EstateStep
+	(*EstateEnd)(nil),                     // 324: quorate.cluster.v1.EstateEnd
+	(*ImportSource)(nil),                  // 325: quorate.cluster.v1.ImportSource
+	(*ImportImage)(nil),                   // 326: quorate.cluster.v1.ImportImage
+	(*FillProgress)(nil),                  // 327: quorate.cluster.v1.FillProgress
+	(*FillReport)(nil),                    // 328: quorate.cluster.v1.FillReport
+	(*CheckpointsWarn)(nil),               // 329: quorate.cluster.v1.CheckpointsWarn
+	(*GroupRename)(nil),                   // 330: quorate.cluster.v1.GroupRename
+	(*GroupMove)(nil),                     // 331: quorate.cluster.v1.GroupMove
+	(*MigrationStart)(nil),                // 332: quorate.cluster.v1.MigrationStart
+	(*MigrationBegin)(nil),                // 333: quorate.cluster.v1.MigrationBegin
+	(*MigrationSet)(nil),                  // 334: quorate.cluster.v1.MigrationSet
+	(*StorageMoveStart)(nil),              // 335: quorate.cluster.v1.StorageMoveStart
+	(*StorageMoveBegin)(nil),              // 336: quorate.cluster.v1.StorageMoveBegin
+	(*StorageMoveSwitch)(nil),             // 337: quorate.cluster.v1.StorageMoveSwitch
+	(*StorageMoveFail)(nil),               // 338: quorate.cluster.v1.StorageMoveFail
+	(*StorageMoveEnd)(nil),                // 339: quorate.cluster.v1.StorageMoveEnd
+	(*MigrationSwitch)(nil),               // 340: quorate.cluster.v1.MigrationSwitch
+	(*MigrationEnd)(nil),                  // 341: quorate.cluster.v1.MigrationEnd
+	(*MigrationCancel)(nil),               // 342: quorate.cluster.v1.MigrationCancel
+	(*Note)(nil),                          // 343: quorate.cluster.v1.Note
+	(*NetworkSet)(nil),                    // 344: quorate.cluster.v1.NetworkSet
+	(*MigrationOrder)(nil),                // 345: quorate.cluster.v1.MigrationOrder
+	(*PathsReport)(nil),                   // 346: quorate.cluster.v1.PathsReport
+	(*ClusterSet)(nil),                    // 347: quorate.cluster.v1.ClusterSet
+	(*ProfileReport)(nil),                 // 348: quorate.cluster.v1.ProfileReport
+	(*VirtualNetworkSet)(nil),             // 349: quorate.cluster.v1.VirtualNetworkSet
+	(*VlanList)(nil),                      // 350: quorate.cluster.v1.VlanList
+	(*KnownDirectory)(nil),                // 351: quorate.cluster.v1.KnownDirectory
+	(*NodeDisk)(nil),                      // 352: quorate.cluster.v1.NodeDisk
+	(*VirtualNetworkRemove)(nil),          // 353: quorate.cluster.v1.VirtualNetworkRemove
+	(*NodeDrain)(nil),                     // 354: quorate.cluster.v1.NodeDrain
+	(*NodeDrained)(nil),                   // 355: quorate.cluster.v1.NodeDrained
+	(*NodeResume)(nil),                    // 356: quorate.cluster.v1.NodeResume
+	(*DrainHold)(nil),                     // 357: quorate.cluster.v1.DrainHold
+	(*DrainWaits)(nil),                    // 358: quorate.cluster.v1.DrainWaits
+	(*NodeReturned)(nil),                  // 359: quorate.cluster.v1.NodeReturned
+	(*Disarm)(nil),                        // 360: quorate.cluster.v1.Disarm
+	(*DisarmLeft)(nil),                    // 361: quorate.cluster.v1.DisarmLeft
+	(*Arm)(nil),                           // 362: quorate.cluster.v1.Arm
+	(*NodeHeld)(nil),                      // 363: quorate.cluster.v1.NodeHeld
+	(*TrashSet)(nil),                      // 364: quorate.cluster.v1.TrashSet
+	(*MachineIdentity)(nil),               // 365: quorate.cluster.v1.MachineIdentity
+	(*GroupIdentify)(nil),                 // 366: quorate.cluster.v1.GroupIdentify
+	(*GroupVolumes)(nil),                  // 367: quorate.cluster.v1.GroupVolumes
+	(*Quota)(nil),                         // 368: quorate.cluster.v1.Quota
+	(*QuotaRemove)(nil),                   // 369: quorate.cluster.v1.QuotaRemove
+	(*QuotaReservation)(nil),              // 370: quorate.cluster.v1.QuotaReservation
+	(*QuotaRelease)(nil),                  // 371: quorate.cluster.v1.QuotaRelease
+	(*GroupFiles)(nil),                    // 372: quorate.cluster.v1.GroupFiles
+	(*ServerSettings)(nil),                // 373: quorate.cluster.v1.ServerSettings
+	(*Ups)(nil),                           // 374: quorate.cluster.v1.Ups
+	(*UpsCheck)(nil),                      // 375: quorate.cluster.v1.UpsCheck
+	(*ConsoleCertificate)(nil),            // 376: quorate.cluster.v1.ConsoleCertificate
+	(*AcmeAccount)(nil),                   // 377: quorate.cluster.v1.AcmeAccount
+	(*ConsoleCertificateSet)(nil),         // 378: quorate.cluster.v1.ConsoleCertificateSet
+	(*SigningRequest)(nil),                // 379: quorate.cluster.v1.SigningRequest
+	nil,                                   // 380: quorate.cluster.v1.State.NodesEntry
+	nil,                                   // 381: quorate.cluster.v1.State.DisksEntry
+	nil,                                   // 382: quorate.cluster.v1.State.VolumesEntry
+	nil,                                   // 383: quorate.cluster.v1.State.GroupsEntry
+	nil,                                   // 384: quorate.cluster.v1.State.NetworksEntry
+	nil,                                   // 385: quorate.cluster.v1.State.VirtualNetworksEntry
+	nil,                                   // 386: quorate.cluster.v1.State.AffinitiesEntry
+	nil,                                   // 387: quorate.cluster.v1.State.NotifyEntry
+	nil,                                   // 388: quorate.cluster.v1.State.PeersEntry
+	nil,                                   // 389: quorate.cluster.v1.State.ReplicasEntry
+	nil,                                   // 390: quorate.cluster.v1.State.BackupTargetsEntry
+	nil,                                   // 391: quorate.cluster.v1.State.BackupSchedulesEntry
+	nil,                                   // 392: quorate.cluster.v1.State.TasksEntry
+	nil,                                   // 393: quorate.cluster.v1.State.AccountsEntry
+	nil,                                   // 394: quorate.cluster.v1.State.UserDirectoriesEntry
+	nil,                                   // 395: quorate.cluster.v1.State.SessionsEntry
+	nil,                                   // 396: quorate.cluster.v1.State.EstateSourcesEntry
+	nil,                                   // 397: quorate.cluster.v1.State.AnnouncedProblemsEntry
+	nil,                                   // 398: quorate.cluster.v1.BackupSchedule.RemovedEntry
+	nil,                                   // 399: quorate.cluster.v1.Backups.LatestEntry
+	nil,                                   // 400: quorate.cluster.v1.Backups.FailedEntry
+	nil,                                   // 401: quorate.cluster.v1.Backups.CodedFailedEntry
+	nil,                                   // 402: quorate.cluster.v1.Backups.ChecksEntry
+	nil,                                   // 403: quorate.cluster.v1.Baseline.LinksEntry
+	nil,                                   // 404: quorate.cluster.v1.Baseline.KernelPathsEntry
+	nil,                                   // 405: quorate.cluster.v1.NodeFindings.FilesEntry
+	nil,                                   // 406: quorate.cluster.v1.NodeFindings.CpuModelsEntry
+	nil,                                   // 407: quorate.cluster.v1.TargetCheck.LostPointsEntry
+	nil,                                   // 408: quorate.cluster.v1.ChecksReport.MachinesEntry
+	nil,                                   // 409: quorate.cluster.v1.ReplicaChecks.MachinesEntry
+	nil,                                   // 410: quorate.cluster.v1.VirtualNetwork.NodesEntry
+	nil,                                   // 411: quorate.cluster.v1.Node.UplinkSetbacksEntry
+	nil,                                   // 412: quorate.cluster.v1.PowerSwitch.OptionsEntry
+	nil,                                   // 413: quorate.cluster.v1.Drain.SetbacksEntry
+	nil,                                   // 414: quorate.cluster.v1.Returning.SetbacksEntry
+	nil,                                   // 415: quorate.cluster.v1.Bridges.NetworksEntry
+	nil,                                   // 416: quorate.cluster.v1.Disk.NodeUrlsEntry
+	nil,                                   // 417: quorate.cluster.v1.Volume.StatusEntry
+	nil,                                   // 418: quorate.cluster.v1.Resource.SettingsEntry
+	nil,                                   // 419: quorate.cluster.v1.Shutdown.AwaitedEntry
+	nil,                                   // 420: quorate.cluster.v1.Shutdown.EpochsEntry
+	nil,                                   // 421: quorate.cluster.v1.Fill.NamesEntry
+	nil,                                   // 422: quorate.cluster.v1.EstateSource.NetworksEntry
+	nil,                                   // 423: quorate.cluster.v1.EstateSource.ChoicesEntry
+	nil,                                   // 424: quorate.cluster.v1.EstateImport.StoredNetworksEntry
+	nil,                                   // 425: quorate.cluster.v1.EstateChoose.NetworksEntry
+	nil,                                   // 426: quorate.cluster.v1.EstateChoose.ChoicesEntry
+	nil,                                   // 427: quorate.cluster.v1.ImportSource.ImagesEntry
+	nil,                                   // 428: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	(*netplanpb.NetworkPlan)(nil),         // 429: quorate.netplan.v1.NetworkPlan
+	(*messagepb.Message)(nil),             // 430: quorate.Message
+	(*descriptorpb.FieldOptions)(nil),     // 431: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 432: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 433: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
-	59,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
-	377, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
-	138, // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
-	378, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
-	379, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
-	380, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
-	185, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
-	182, // 7: quorate.cluster.v1.State.record:type_name -> quorate.cluster.v1.RecordSettings
-	186, // 8: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
-	381, // 9: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
-	382, // 10: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
-	383, // 11: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
-	56,  // 12: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
-	384, // 13: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
-	385, // 14: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
-	386, // 15: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
-	51,  // 16: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
-	52,  // 17: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
-	387, // 18: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
-	388, // 19: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
-	47,  // 20: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
-	44,  // 21: quorate.cluster.v1.State.backup_reporting:type_name -> quorate.cluster.v1.BackupReporting
-	389, // 22: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
-	28,  // 23: quorate.cluster.v1.State.claims:type_name -> quorate.cluster.v1.Task
-	28,  // 24: quorate.cluster.v1.State.ended_tasks:type_name -> quorate.cluster.v1.Task
-	30,  // 25: quorate.cluster.v1.State.leftovers:type_name -> quorate.cluster.v1.Leftover
-	348, // 26: quorate.cluster.v1.State.directories:type_name -> quorate.cluster.v1.KnownDirectory
-	390, // 27: quorate.cluster.v1.State.accounts:type_name -> quorate.cluster.v1.State.AccountsEntry
-	391, // 28: quorate.cluster.v1.State.user_directories:type_name -> quorate.cluster.v1.State.UserDirectoriesEntry
-	365, // 29: quorate.cluster.v1.State.quotas:type_name -> quorate.cluster.v1.Quota
-	367, // 30: quorate.cluster.v1.State.quota_reservations:type_name -> quorate.cluster.v1.QuotaReservation
-	426, // 31: quorate.cluster.v1.State.network_plan:type_name -> quorate.netplan.v1.NetworkPlan
-	74,  // 32: quorate.cluster.v1.State.sign_in_policy:type_name -> quorate.cluster.v1.SignInPolicy
-	392, // 33: quorate.cluster.v1.State.sessions:type_name -> quorate.cluster.v1.State.SessionsEntry
-	82,  // 34: quorate.cluster.v1.State.console_key:type_name -> quorate.cluster.v1.ConsoleKey
-	373, // 35: quorate.cluster.v1.State.console_certificate:type_name -> quorate.cluster.v1.ConsoleCertificate
-	376, // 36: quorate.cluster.v1.State.signing_request:type_name -> quorate.cluster.v1.SigningRequest
-	370, // 37: quorate.cluster.v1.State.server_settings:type_name -> quorate.cluster.v1.ServerSettings
-	371, // 38: quorate.cluster.v1.State.ups:type_name -> quorate.cluster.v1.Ups
-	393, // 39: quorate.cluster.v1.State.estate_sources:type_name -> quorate.cluster.v1.State.EstateSourcesEntry
-	314, // 40: quorate.cluster.v1.State.estate_import:type_name -> quorate.cluster.v1.EstateImport
-	80,  // 41: quorate.cluster.v1.State.submissions:type_name -> quorate.cluster.v1.Submission
-	111, // 42: quorate.cluster.v1.State.acknowledgements:type_name -> quorate.cluster.v1.Acknowledgement
-	394, // 43: quorate.cluster.v1.State.announced_problems:type_name -> quorate.cluster.v1.State.AnnouncedProblemsEntry
+	60,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
+	380, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
+	141, // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
+	381, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
+	382, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
+	383, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
+	188, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
+	185, // 7: quorate.cluster.v1.State.record:type_name -> quorate.cluster.v1.RecordSettings
+	189, // 8: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
+	384, // 9: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
+	385, // 10: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
+	386, // 11: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
+	57,  // 12: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
+	387, // 13: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
+	388, // 14: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
+	389, // 15: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
+	52,  // 16: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
+	53,  // 17: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
+	390, // 18: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
+	391, // 19: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
+	48,  // 20: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
+	45,  // 21: quorate.cluster.v1.State.backup_reporting:type_name -> quorate.cluster.v1.BackupReporting
+	392, // 22: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
+	29,  // 23: quorate.cluster.v1.State.claims:type_name -> quorate.cluster.v1.Task
+	29,  // 24: quorate.cluster.v1.State.ended_tasks:type_name -> quorate.cluster.v1.Task
+	31,  // 25: quorate.cluster.v1.State.leftovers:type_name -> quorate.cluster.v1.Leftover
+	351, // 26: quorate.cluster.v1.State.directories:type_name -> quorate.cluster.v1.KnownDirectory
+	393, // 27: quorate.cluster.v1.State.accounts:type_name -> quorate.cluster.v1.State.AccountsEntry
+	394, // 28: quorate.cluster.v1.State.user_directories:type_name -> quorate.cluster.v1.State.UserDirectoriesEntry
+	368, // 29: quorate.cluster.v1.State.quotas:type_name -> quorate.cluster.v1.Quota
+	370, // 30: quorate.cluster.v1.State.quota_reservations:type_name -> quorate.cluster.v1.QuotaReservation
+	429, // 31: quorate.cluster.v1.State.network_plan:type_name -> quorate.netplan.v1.NetworkPlan
+	75,  // 32: quorate.cluster.v1.State.sign_in_policy:type_name -> quorate.cluster.v1.SignInPolicy
+	395, // 33: quorate.cluster.v1.State.sessions:type_name -> quorate.cluster.v1.State.SessionsEntry
+	83,  // 34: quorate.cluster.v1.State.console_key:type_name -> quorate.cluster.v1.ConsoleKey
+	376, // 35: quorate.cluster.v1.State.console_certificate:type_name -> quorate.cluster.v1.ConsoleCertificate
+	379, // 36: quorate.cluster.v1.State.signing_request:type_name -> quorate.cluster.v1.SigningRequest
+	373, // 37: quorate.cluster.v1.State.server_settings:type_name -> quorate.cluster.v1.ServerSettings
+	374, // 38: quorate.cluster.v1.State.ups:type_name -> quorate.cluster.v1.Ups
+	396, // 39: quorate.cluster.v1.State.estate_sources:type_name -> quorate.cluster.v1.State.EstateSourcesEntry
+	317, // 40: quorate.cluster.v1.State.estate_import:type_name -> quorate.cluster.v1.EstateImport
+	81,  // 41: quorate.cluster.v1.State.submissions:type_name -> quorate.cluster.v1.Submission
+	112, // 42: quorate.cluster.v1.State.acknowledgements:type_name -> quorate.cluster.v1.Acknowledgement
+	397, // 43: quorate.cluster.v1.State.announced_problems:type_name -> quorate.cluster.v1.State.AnnouncedProblemsEntry
 	0,   // 44: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
-	427, // 45: quorate.cluster.v1.Task.coded_detail:type_name -> quorate.Message
+	430, // 45: quorate.cluster.v1.Task.coded_detail:type_name -> quorate.Message
 	1,   // 46: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
-	427, // 47: quorate.cluster.v1.Task.coded_reason:type_name -> quorate.Message
-	28,  // 48: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
-	33,  // 49: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
-	34,  // 50: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	32,  // 51: quorate.cluster.v1.NotifyTarget.outcome:type_name -> quorate.cluster.v1.NotifyOutcome
-	38,  // 52: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
-	35,  // 53: quorate.cluster.v1.NotifyProgress.incidents:type_name -> quorate.cluster.v1.Incident
-	37,  // 54: quorate.cluster.v1.NotifyProgress.outbox:type_name -> quorate.cluster.v1.IncidentMessage
-	185, // 55: quorate.cluster.v1.Incident.first:type_name -> quorate.cluster.v1.Event
-	36,  // 56: quorate.cluster.v1.Incident.faults:type_name -> quorate.cluster.v1.IncidentFault
-	185, // 57: quorate.cluster.v1.Incident.events:type_name -> quorate.cluster.v1.Event
-	185, // 58: quorate.cluster.v1.IncidentMessage.event:type_name -> quorate.cluster.v1.Event
-	185, // 59: quorate.cluster.v1.IncidentMessage.events:type_name -> quorate.cluster.v1.Event
-	185, // 60: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
-	40,  // 61: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
-	45,  // 62: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
-	395, // 63: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
-	42,  // 64: quorate.cluster.v1.BackupSchedule.verification:type_name -> quorate.cluster.v1.BackupVerification
-	427, // 65: quorate.cluster.v1.BackupCheck.coded_fault:type_name -> quorate.Message
-	47,  // 66: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
-	48,  // 67: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
-	396, // 68: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
-	397, // 69: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
-	398, // 70: quorate.cluster.v1.Backups.coded_failed:type_name -> quorate.cluster.v1.Backups.CodedFailedEntry
-	399, // 71: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
-	427, // 72: quorate.cluster.v1.BackupJob.coded_reason:type_name -> quorate.Message
+	430, // 47: quorate.cluster.v1.Task.coded_reason:type_name -> quorate.Message
+	29,  // 48: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
+	34,  // 49: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
+	35,  // 50: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	33,  // 51: quorate.cluster.v1.NotifyTarget.outcome:type_name -> quorate.cluster.v1.NotifyOutcome
+	39,  // 52: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
+	36,  // 53: quorate.cluster.v1.NotifyProgress.incidents:type_name -> quorate.cluster.v1.Incident
+	38,  // 54: quorate.cluster.v1.NotifyProgress.outbox:type_name -> quorate.cluster.v1.IncidentMessage
+	188, // 55: quorate.cluster.v1.Incident.first:type_name -> quorate.cluster.v1.Event
+	37,  // 56: quorate.cluster.v1.Incident.faults:type_name -> quorate.cluster.v1.IncidentFault
+	188, // 57: quorate.cluster.v1.Incident.events:type_name -> quorate.cluster.v1.Event
+	188, // 58: quorate.cluster.v1.IncidentMessage.event:type_name -> quorate.cluster.v1.Event
+	188, // 59: quorate.cluster.v1.IncidentMessage.events:type_name -> quorate.cluster.v1.Event
+	188, // 60: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
+	41,  // 61: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
+	46,  // 62: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
+	398, // 63: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
+	43,  // 64: quorate.cluster.v1.BackupSchedule.verification:type_name -> quorate.cluster.v1.BackupVerification
+	430, // 65: quorate.cluster.v1.BackupCheck.coded_fault:type_name -> quorate.Message
+	48,  // 66: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
+	49,  // 67: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
+	399, // 68: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
+	400, // 69: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
+	401, // 70: quorate.cluster.v1.Backups.coded_failed:type_name -> quorate.cluster.v1.Backups.CodedFailedEntry
+	402, // 71: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
+	430, // 72: quorate.cluster.v1.BackupJob.coded_reason:type_name -> quorate.Message
 	2,   // 73: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
-	49,  // 74: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
-	427, // 75: quorate.cluster.v1.BackupAttempt.coded_interrupted:type_name -> quorate.Message
-	427, // 76: quorate.cluster.v1.Peer.coded_silent:type_name -> quorate.Message
-	50,  // 77: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
+	50,  // 74: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
+	430, // 75: quorate.cluster.v1.BackupAttempt.coded_interrupted:type_name -> quorate.Message
+	430, // 76: quorate.cluster.v1.Peer.coded_silent:type_name -> quorate.Message
+	51,  // 77: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
 	3,   // 78: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
-	49,  // 79: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
-	427, // 80: quorate.cluster.v1.Replica.coded_fault:type_name -> quorate.Message
-	107, // 81: quorate.cluster.v1.Replica.check:type_name -> quorate.cluster.v1.ReplicaCheck
+	50,  // 79: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
+	430, // 80: quorate.cluster.v1.Replica.coded_fault:type_name -> quorate.Message
+	108, // 81: quorate.cluster.v1.Replica.check:type_name -> quorate.cluster.v1.ReplicaCheck
 	3,   // 82: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
-	427, // 83: quorate.cluster.v1.FailoverRecord.coded_reason:type_name -> quorate.Message
-	55,  // 84: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
-	57,  // 85: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
-	55,  // 86: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
-	58,  // 87: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
-	13,  // 88: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
-	55,  // 89: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
-	55,  // 90: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
-	55,  // 91: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
-	55,  // 92: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
-	116, // 93: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
-	115, // 94: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
-	99,  // 95: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
-	100, // 96: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
-	96,  // 97: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
-	88,  // 98: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
-	60,  // 99: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
-	165, // 100: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
-	61,  // 101: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
-	87,  // 102: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
+	430, // 83: quorate.cluster.v1.FailoverRecord.coded_reason:type_name -> quorate.Message
+	56,  // 84: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
+	58,  // 85: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
+	56,  // 86: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
+	59,  // 87: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
+	14,  // 88: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
+	56,  // 89: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
+	56,  // 90: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
+	56,  // 91: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
+	56,  // 92: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
+	117, // 93: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
+	116, // 94: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
+	100, // 95: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
+	101, // 96: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
+	97,  // 97: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
+	89,  // 98: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
+	61,  // 99: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
+	168, // 100: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
+	62,  // 101: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
+	88,  // 102: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
 	4,   // 103: quorate.cluster.v1.Grant.role:type_name -> quorate.cluster.v1.UserRole
-	64,  // 104: quorate.cluster.v1.Account.second_factor:type_name -> quorate.cluster.v1.SecondFactor
-	62,  // 105: quorate.cluster.v1.Account.grants:type_name -> quorate.cluster.v1.Grant
-	66,  // 106: quorate.cluster.v1.UserDirectory.ldap:type_name -> quorate.cluster.v1.LdapSettings
-	67,  // 107: quorate.cluster.v1.UserDirectory.oidc:type_name -> quorate.cluster.v1.OidcSettings
-	68,  // 108: quorate.cluster.v1.UserDirectory.groups:type_name -> quorate.cluster.v1.DirectoryGroup
-	62,  // 109: quorate.cluster.v1.DirectoryGroup.grants:type_name -> quorate.cluster.v1.Grant
-	63,  // 110: quorate.cluster.v1.AccountAdd.account:type_name -> quorate.cluster.v1.Account
-	62,  // 111: quorate.cluster.v1.AccountSet.grants:type_name -> quorate.cluster.v1.Grant
-	64,  // 112: quorate.cluster.v1.AccountSet.second_factor:type_name -> quorate.cluster.v1.SecondFactor
-	63,  // 113: quorate.cluster.v1.AccountSignIn.account:type_name -> quorate.cluster.v1.Account
+	65,  // 104: quorate.cluster.v1.Account.second_factor:type_name -> quorate.cluster.v1.SecondFactor
+	63,  // 105: quorate.cluster.v1.Account.grants:type_name -> quorate.cluster.v1.Grant
+	67,  // 106: quorate.cluster.v1.UserDirectory.ldap:type_name -> quorate.cluster.v1.LdapSettings
+	68,  // 107: quorate.cluster.v1.UserDirectory.oidc:type_name -> quorate.cluster.v1.OidcSettings
+	69,  // 108: quorate.cluster.v1.UserDirectory.groups:type_name -> quorate.cluster.v1.DirectoryGroup
+	63,  // 109: quorate.cluster.v1.DirectoryGroup.grants:type_name -> quorate.cluster.v1.Grant
+	64,  // 110: quorate.cluster.v1.AccountAdd.account:type_name -> quorate.cluster.v1.Account
+	63,  // 111: quorate.cluster.v1.AccountSet.grants:type_name -> quorate.cluster.v1.Grant
+	65,  // 112: quorate.cluster.v1.AccountSet.second_factor:type_name -> quorate.cluster.v1.SecondFactor
+	64,  // 113: quorate.cluster.v1.AccountSignIn.account:type_name -> quorate.cluster.v1.Account
 	4,   // 114: quorate.cluster.v1.SignInPolicy.second_factor_from:type_name -> quorate.cluster.v1.UserRole
-	74,  // 115: quorate.cluster.v1.SignInPolicySet.policy:type_name -> quorate.cluster.v1.SignInPolicy
-	76,  // 116: quorate.cluster.v1.UserSessions.open:type_name -> quorate.cluster.v1.Session
-	76,  // 117: quorate.cluster.v1.SessionsSeen.sessions:type_name -> quorate.cluster.v1.Session
-	81,  // 118: quorate.cluster.v1.Submission.results:type_name -> quorate.cluster.v1.SubmissionResult
-	427, // 119: quorate.cluster.v1.AccountRecheck.coded_reason:type_name -> quorate.Message
-	65,  // 120: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
-	68,  // 121: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
+	75,  // 115: quorate.cluster.v1.SignInPolicySet.policy:type_name -> quorate.cluster.v1.SignInPolicy
+	77,  // 116: quorate.cluster.v1.UserSessions.open:type_name -> quorate.cluster.v1.Session
+	77,  // 117: quorate.cluster.v1.SessionsSeen.sessions:type_name -> quorate.cluster.v1.Session
+	82,  // 118: quorate.cluster.v1.Submission.results:type_name -> quorate.cluster.v1.SubmissionResult
+	430, // 119: quorate.cluster.v1.AccountRecheck.coded_reason:type_name -> quorate.Message
+	66,  // 120: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
+	69,  // 121: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
 	4,   // 122: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
-	62,  // 123: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
+	63,  // 123: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
 	5,   // 124: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
-	427, // 125: quorate.cluster.v1.Update.coded_why:type_name -> quorate.Message
-	11,  // 126: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
-	95,  // 127: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
-	89,  // 128: quorate.cluster.v1.Update.network:type_name -> quorate.cluster.v1.NetworkChange
-	91,  // 129: quorate.cluster.v1.Update.image:type_name -> quorate.cluster.v1.ImageChange
-	426, // 130: quorate.cluster.v1.NetworkChange.plan:type_name -> quorate.netplan.v1.NetworkPlan
-	427, // 131: quorate.cluster.v1.NetworkChange.coded_failure:type_name -> quorate.Message
-	90,  // 132: quorate.cluster.v1.ImageChange.target:type_name -> quorate.cluster.v1.NodeImage
-	93,  // 133: quorate.cluster.v1.ImageTrial.baseline:type_name -> quorate.cluster.v1.Baseline
-	427, // 134: quorate.cluster.v1.ImageTrial.coded_lacks:type_name -> quorate.Message
-	129, // 135: quorate.cluster.v1.Baseline.paths:type_name -> quorate.cluster.v1.SanPath
-	400, // 136: quorate.cluster.v1.Baseline.links:type_name -> quorate.cluster.v1.Baseline.LinksEntry
-	94,  // 137: quorate.cluster.v1.Baseline.vlans:type_name -> quorate.cluster.v1.BridgeVlans
-	401, // 138: quorate.cluster.v1.Baseline.kernel_paths:type_name -> quorate.cluster.v1.Baseline.KernelPathsEntry
+	430, // 125: quorate.cluster.v1.Update.coded_why:type_name -> quorate.Message
+	12,  // 126: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
+	96,  // 127: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
+	90,  // 128: quorate.cluster.v1.Update.network:type_name -> quorate.cluster.v1.NetworkChange
+	92,  // 129: quorate.cluster.v1.Update.image:type_name -> quorate.cluster.v1.ImageChange
+	429, // 130: quorate.cluster.v1.NetworkChange.plan:type_name -> quorate.netplan.v1.NetworkPlan
+	430, // 131: quorate.cluster.v1.NetworkChange.coded_failure:type_name -> quorate.Message
+	91,  // 132: quorate.cluster.v1.ImageChange.target:type_name -> quorate.cluster.v1.NodeImage
+	94,  // 133: quorate.cluster.v1.ImageTrial.baseline:type_name -> quorate.cluster.v1.Baseline
+	430, // 134: quorate.cluster.v1.ImageTrial.coded_lacks:type_name -> quorate.Message
+	132, // 135: quorate.cluster.v1.Baseline.paths:type_name -> quorate.cluster.v1.SanPath
+	403, // 136: quorate.cluster.v1.Baseline.links:type_name -> quorate.cluster.v1.Baseline.LinksEntry
+	95,  // 137: quorate.cluster.v1.Baseline.vlans:type_name -> quorate.cluster.v1.BridgeVlans
+	404, // 138: quorate.cluster.v1.Baseline.kernel_paths:type_name -> quorate.cluster.v1.Baseline.KernelPathsEntry
 	6,   // 139: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
 	7,   // 140: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
-	97,  // 141: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
-	98,  // 142: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
+	98,  // 141: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
+	99,  // 142: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
 	8,   // 143: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
-	102, // 144: quorate.cluster.v1.NodeChecks.found:type_name -> quorate.cluster.v1.NodeFindings
-	402, // 145: quorate.cluster.v1.NodeFindings.files:type_name -> quorate.cluster.v1.NodeFindings.FilesEntry
-	403, // 146: quorate.cluster.v1.NodeFindings.cpu_models:type_name -> quorate.cluster.v1.NodeFindings.CpuModelsEntry
-	104, // 147: quorate.cluster.v1.NodeFindings.targets:type_name -> quorate.cluster.v1.TargetCheck
-	105, // 148: quorate.cluster.v1.NodeFindings.certificates:type_name -> quorate.cluster.v1.CertificateCheck
-	103, // 149: quorate.cluster.v1.NodeFindings.hardware:type_name -> quorate.cluster.v1.HardwareFinding
-	372, // 150: quorate.cluster.v1.NodeFindings.ups:type_name -> quorate.cluster.v1.UpsCheck
-	427, // 151: quorate.cluster.v1.TargetCheck.coded_fault:type_name -> quorate.Message
-	404, // 152: quorate.cluster.v1.TargetCheck.lost_points:type_name -> quorate.cluster.v1.TargetCheck.LostPointsEntry
-	427, // 153: quorate.cluster.v1.MachineCheck.coded_fault:type_name -> quorate.Message
-	427, // 154: quorate.cluster.v1.ReplicaCheck.coded_fault:type_name -> quorate.Message
-	102, // 155: quorate.cluster.v1.ChecksReport.found:type_name -> quorate.cluster.v1.NodeFindings
-	405, // 156: quorate.cluster.v1.ChecksReport.machines:type_name -> quorate.cluster.v1.ChecksReport.MachinesEntry
-	406, // 157: quorate.cluster.v1.ReplicaChecks.machines:type_name -> quorate.cluster.v1.ReplicaChecks.MachinesEntry
-	114, // 158: quorate.cluster.v1.ProblemsAnnounce.found:type_name -> quorate.cluster.v1.LastingProblem
-	427, // 159: quorate.cluster.v1.LastingProblem.coded_text:type_name -> quorate.Message
-	117, // 160: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
+	103, // 144: quorate.cluster.v1.NodeChecks.found:type_name -> quorate.cluster.v1.NodeFindings
+	405, // 145: quorate.cluster.v1.NodeFindings.files:type_name -> quorate.cluster.v1.NodeFindings.FilesEntry
+	406, // 146: quorate.cluster.v1.NodeFindings.cpu_models:type_name -> quorate.cluster.v1.NodeFindings.CpuModelsEntry
+	105, // 147: quorate.cluster.v1.NodeFindings.targets:type_name -> quorate.cluster.v1.TargetCheck
+	106, // 148: quorate.cluster.v1.NodeFindings.certificates:type_name -> quorate.cluster.v1.CertificateCheck
+	104, // 149: quorate.cluster.v1.NodeFindings.hardware:type_name -> quorate.cluster.v1.HardwareFinding
+	375, // 150: quorate.cluster.v1.NodeFindings.ups:type_name -> quorate.cluster.v1.UpsCheck
+	430, // 151: quorate.cluster.v1.TargetCheck.coded_fault:type_name -> quorate.Message
+	407, // 152: quorate.cluster.v1.TargetCheck.lost_points:type_name -> quorate.cluster.v1.TargetCheck.LostPointsEntry
+	430, // 153: quorate.cluster.v1.MachineCheck.coded_fault:type_name -> quorate.Message
+	430, // 154: quorate.cluster.v1.ReplicaCheck.coded_fault:type_name -> quorate.Message
+	103, // 155: quorate.cluster.v1.ChecksReport.found:type_name -> quorate.cluster.v1.NodeFindings
+	408, // 156: quorate.cluster.v1.ChecksReport.machines:type_name -> quorate.cluster.v1.ChecksReport.MachinesEntry
+	409, // 157: quorate.cluster.v1.ReplicaChecks.machines:type_name -> quorate.cluster.v1.ReplicaChecks.MachinesEntry
+	115, // 158: quorate.cluster.v1.ProblemsAnnounce.found:type_name -> quorate.cluster.v1.LastingProblem
+	430, // 159: quorate.cluster.v1.LastingProblem.coded_text:type_name -> quorate.Message
+	118, // 160: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
 	9,   // 161: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
-	407, // 162: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
-	126, // 163: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	410, // 162: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
+	129, // 163: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
 	10,  // 164: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
-	137, // 165: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
-	127, // 166: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
-	125, // 167: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
-	122, // 168: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
-	124, // 169: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
-	121, // 170: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
-	101, // 171: quorate.cluster.v1.Node.checks:type_name -> quorate.cluster.v1.NodeChecks
-	92,  // 172: quorate.cluster.v1.Node.image_trial:type_name -> quorate.cluster.v1.ImageTrial
-	408, // 173: quorate.cluster.v1.Node.uplink_setbacks:type_name -> quorate.cluster.v1.Node.UplinkSetbacksEntry
-	409, // 174: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
-	11,  // 175: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	427, // 176: quorate.cluster.v1.Drain.coded_waits:type_name -> quorate.Message
-	410, // 177: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	427, // 178: quorate.cluster.v1.Setback.coded_why:type_name -> quorate.Message
-	411, // 179: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
-	135, // 180: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
-	133, // 181: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
-	132, // 182: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
-	131, // 183: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
-	130, // 184: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
-	129, // 185: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
-	128, // 186: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
-	90,  // 187: quorate.cluster.v1.NodeFacts.image:type_name -> quorate.cluster.v1.NodeImage
-	90,  // 188: quorate.cluster.v1.NodeFacts.previous_image:type_name -> quorate.cluster.v1.NodeImage
-	134, // 189: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
-	412, // 190: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
-	12,  // 191: quorate.cluster.v1.Bridge.uplink_state:type_name -> quorate.cluster.v1.UplinkState
-	13,  // 192: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
-	427, // 193: quorate.cluster.v1.Fence.coded_reason:type_name -> quorate.Message
-	136, // 194: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
-	14,  // 195: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
-	427, // 196: quorate.cluster.v1.Quorum.coded_why:type_name -> quorate.Message
-	15,  // 197: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
-	413, // 198: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
-	140, // 199: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
-	414, // 200: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
-	143, // 201: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
-	142, // 202: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
-	427, // 203: quorate.cluster.v1.VolumeStatus.coded_reason:type_name -> quorate.Message
-	146, // 204: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
-	145, // 205: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
-	16,  // 206: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
-	179, // 207: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
-	181, // 208: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
-	177, // 209: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
-	178, // 210: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
-	158, // 211: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
-	171, // 212: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
-	427, // 213: quorate.cluster.v1.Group.coded_not_saved:type_name -> quorate.Message
-	156, // 214: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	155, // 215: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
-	151, // 216: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
-	46,  // 217: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
-	149, // 218: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
-	150, // 219: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
-	180, // 220: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
-	172, // 221: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	362, // 222: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	159, // 223: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
-	163, // 224: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
-	106, // 225: quorate.cluster.v1.Group.check:type_name -> quorate.cluster.v1.MachineCheck
-	18,  // 226: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
-	19,  // 227: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
-	19,  // 228: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
-	19,  // 229: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
-	427, // 230: quorate.cluster.v1.GuestHealth.coded_detail:type_name -> quorate.Message
-	19,  // 231: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
-	18,  // 232: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	415, // 233: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
-	152, // 234: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
-	153, // 235: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
-	427, // 236: quorate.cluster.v1.ResourceStatus.coded_detail:type_name -> quorate.Message
-	427, // 237: quorate.cluster.v1.ResourceStatus.coded_fault:type_name -> quorate.Message
-	427, // 238: quorate.cluster.v1.ResourceStatus.coded_unstopped:type_name -> quorate.Message
-	20,  // 239: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
-	21,  // 240: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
-	148, // 241: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
-	22,  // 242: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
-	0,   // 243: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
-	0,   // 244: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
-	0,   // 245: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
-	163, // 246: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
-	23,  // 247: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	416, // 248: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
-	417, // 249: quorate.cluster.v1.Shutdown.epochs:type_name -> quorate.cluster.v1.Shutdown.EpochsEntry
-	23,  // 250: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	427, // 251: quorate.cluster.v1.SavedState.coded_fault:type_name -> quorate.Message
-	176, // 252: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
-	173, // 253: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
-	174, // 254: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	309, // 255: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
-	175, // 256: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
-	427, // 257: quorate.cluster.v1.Checkpoints.coded_failed_why:type_name -> quorate.Message
-	427, // 258: quorate.cluster.v1.Checkpoints.coded_fault:type_name -> quorate.Message
-	324, // 259: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
-	171, // 260: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
-	24,  // 261: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
-	427, // 262: quorate.cluster.v1.StorageMove.coded_reason:type_name -> quorate.Message
-	17,  // 263: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
-	427, // 264: quorate.cluster.v1.GroupStatus.coded_detail:type_name -> quorate.Message
-	178, // 265: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
-	154, // 266: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
-	180, // 267: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
-	180, // 268: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
-	25,  // 269: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
-	178, // 270: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
-	117, // 271: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
-	183, // 272: quorate.cluster.v1.RecordSettings.syslog:type_name -> quorate.cluster.v1.Syslog
-	427, // 273: quorate.cluster.v1.Event.coded_text:type_name -> quorate.Message
-	187, // 274: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
-	26,  // 275: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
-	427, // 276: quorate.cluster.v1.Result.coded_message:type_name -> quorate.Message
-	237, // 277: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
-	241, // 278: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
-	242, // 279: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
-	247, // 280: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
-	248, // 281: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
-	238, // 282: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
-	249, // 283: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
-	254, // 284: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
-	255, // 285: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
-	251, // 286: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
-	252, // 287: quorate.cluster.v1.Command.portal_remove:type_name -> quorate.cluster.v1.PortalRemove
-	253, // 288: quorate.cluster.v1.Command.disk_remove:type_name -> quorate.cluster.v1.DiskRemove
-	257, // 289: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
-	258, // 290: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
-	259, // 291: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
-	260, // 292: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
-	240, // 293: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
-	269, // 294: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
-	290, // 295: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
-	291, // 296: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
-	292, // 297: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
-	293, // 298: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
-	329, // 299: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
-	337, // 300: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
-	338, // 301: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
-	339, // 302: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
-	340, // 303: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
-	256, // 304: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
-	239, // 305: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
-	341, // 306: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
-	343, // 307: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
-	344, // 308: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
-	345, // 309: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
-	236, // 310: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
-	250, // 311: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
-	261, // 312: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
-	262, // 313: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
-	268, // 314: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
-	263, // 315: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
-	264, // 316: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
-	265, // 317: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
-	330, // 318: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
-	331, // 319: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
-	332, // 320: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
-	333, // 321: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
-	334, // 322: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
-	335, // 323: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
-	336, // 324: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
-	266, // 325: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
-	294, // 326: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
-	295, // 327: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
-	296, // 328: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
-	297, // 329: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
-	298, // 330: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
-	328, // 331: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
-	327, // 332: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
-	216, // 333: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
-	217, // 334: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
-	219, // 335: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
-	220, // 336: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
-	218, // 337: quorate.cluster.v1.Command.peer_move:type_name -> quorate.cluster.v1.PeerMove
-	221, // 338: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
-	222, // 339: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
-	223, // 340: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
-	224, // 341: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
-	225, // 342: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
-	226, // 343: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
-	227, // 344: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
-	228, // 345: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
-	229, // 346: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
-	230, // 347: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
-	299, // 348: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
-	300, // 349: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
-	302, // 350: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
-	301, // 351: quorate.cluster.v1.Command.checkpoint_rename:type_name -> quorate.cluster.v1.CheckpointRename
-	303, // 352: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
-	304, // 353: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
-	307, // 354: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
-	308, // 355: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
-	326, // 356: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
-	325, // 357: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
-	212, // 358: quorate.cluster.v1.Command.backup_checked:type_name -> quorate.cluster.v1.BackupChecked
-	213, // 359: quorate.cluster.v1.Command.backup_reporting_set:type_name -> quorate.cluster.v1.BackupReportingSet
-	214, // 360: quorate.cluster.v1.Command.backup_report:type_name -> quorate.cluster.v1.BackupReport
-	346, // 361: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
-	350, // 362: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
-	351, // 363: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
-	352, // 364: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
-	353, // 365: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
-	354, // 366: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
-	355, // 367: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
-	356, // 368: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
-	357, // 369: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
-	358, // 370: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
-	359, // 371: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
-	360, // 372: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
-	270, // 373: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
-	275, // 374: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
-	276, // 375: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
-	277, // 376: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
-	289, // 377: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
-	278, // 378: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
-	279, // 379: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
-	280, // 380: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
-	281, // 381: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
-	282, // 382: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
-	283, // 383: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
-	284, // 384: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
-	285, // 385: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
-	288, // 386: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
-	243, // 387: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
-	244, // 388: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
-	246, // 389: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
-	245, // 390: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
-	271, // 391: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
-	272, // 392: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
-	273, // 393: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
-	274, // 394: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
-	231, // 395: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
-	232, // 396: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
-	233, // 397: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
-	234, // 398: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
-	235, // 399: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
-	197, // 400: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
-	198, // 401: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
-	199, // 402: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
-	200, // 403: quorate.cluster.v1.Command.notify_set:type_name -> quorate.cluster.v1.NotifySet
-	201, // 404: quorate.cluster.v1.Command.notify_tried:type_name -> quorate.cluster.v1.NotifyTried
-	202, // 405: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
-	203, // 406: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
-	204, // 407: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
-	205, // 408: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
-	206, // 409: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
-	207, // 410: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
-	208, // 411: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
-	209, // 412: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
-	210, // 413: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
-	215, // 414: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
-	211, // 415: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
-	349, // 416: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
-	361, // 417: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
-	69,  // 418: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
-	70,  // 419: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
-	71,  // 420: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
-	72,  // 421: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
-	83,  // 422: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
-	84,  // 423: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
-	85,  // 424: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
-	86,  // 425: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
-	75,  // 426: quorate.cluster.v1.Command.sign_in_policy_set:type_name -> quorate.cluster.v1.SignInPolicySet
-	78,  // 427: quorate.cluster.v1.Command.sessions_seen:type_name -> quorate.cluster.v1.SessionsSeen
-	287, // 428: quorate.cluster.v1.Command.network_plan_set:type_name -> quorate.cluster.v1.NetworkPlanSet
-	286, // 429: quorate.cluster.v1.Command.update_proved:type_name -> quorate.cluster.v1.UpdateProved
-	79,  // 430: quorate.cluster.v1.Command.access_end:type_name -> quorate.cluster.v1.AccessEnd
-	73,  // 431: quorate.cluster.v1.Command.account_wrong_codes:type_name -> quorate.cluster.v1.AccountWrongCodes
-	82,  // 432: quorate.cluster.v1.Command.console_key_set:type_name -> quorate.cluster.v1.ConsoleKey
-	375, // 433: quorate.cluster.v1.Command.console_certificate_set:type_name -> quorate.cluster.v1.ConsoleCertificateSet
-	376, // 434: quorate.cluster.v1.Command.signing_request_set:type_name -> quorate.cluster.v1.SigningRequest
-	370, // 435: quorate.cluster.v1.Command.server_settings_set:type_name -> quorate.cluster.v1.ServerSettings
-	371, // 436: quorate.cluster.v1.Command.ups_set:type_name -> quorate.cluster.v1.Ups
-	317, // 437: quorate.cluster.v1.Command.estate_source_set:type_name -> quorate.cluster.v1.EstateSourceSet
-	318, // 438: quorate.cluster.v1.Command.estate_source_remove:type_name -> quorate.cluster.v1.EstateSourceRemove
-	319, // 439: quorate.cluster.v1.Command.estate_choose:type_name -> quorate.cluster.v1.EstateChoose
-	314, // 440: quorate.cluster.v1.Command.estate_begin:type_name -> quorate.cluster.v1.EstateImport
-	320, // 441: quorate.cluster.v1.Command.estate_step:type_name -> quorate.cluster.v1.EstateStep
-	321, // 442: quorate.cluster.v1.Command.estate_end:type_name -> quorate.cluster.v1.EstateEnd
-	80,  // 443: quorate.cluster.v1.Command.submission_begin:type_name -> quorate.cluster.v1.Submission
-	80,  // 444: quorate.cluster.v1.Command.submission_end:type_name -> quorate.cluster.v1.Submission
-	160, // 445: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
-	161, // 446: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
-	108, // 447: quorate.cluster.v1.Command.checks_report:type_name -> quorate.cluster.v1.ChecksReport
-	109, // 448: quorate.cluster.v1.Command.checks_age:type_name -> quorate.cluster.v1.ChecksAge
-	110, // 449: quorate.cluster.v1.Command.replica_checks:type_name -> quorate.cluster.v1.ReplicaChecks
-	111, // 450: quorate.cluster.v1.Command.acknowledge:type_name -> quorate.cluster.v1.Acknowledgement
-	112, // 451: quorate.cluster.v1.Command.acknowledgement_remove:type_name -> quorate.cluster.v1.AcknowledgementRemove
-	113, // 452: quorate.cluster.v1.Command.problems_announce:type_name -> quorate.cluster.v1.ProblemsAnnounce
-	365, // 453: quorate.cluster.v1.Command.quota_set:type_name -> quorate.cluster.v1.Quota
-	366, // 454: quorate.cluster.v1.Command.quota_remove:type_name -> quorate.cluster.v1.QuotaRemove
-	182, // 455: quorate.cluster.v1.Command.record_set:type_name -> quorate.cluster.v1.RecordSettings
-	184, // 456: quorate.cluster.v1.Command.syslog_remove:type_name -> quorate.cluster.v1.SyslogRemove
-	367, // 457: quorate.cluster.v1.Command.quota_reserve:type_name -> quorate.cluster.v1.QuotaReservation
-	368, // 458: quorate.cluster.v1.Command.quota_release:type_name -> quorate.cluster.v1.QuotaRelease
-	162, // 459: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
-	164, // 460: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
-	166, // 461: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
-	167, // 462: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
-	168, // 463: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
-	169, // 464: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
-	170, // 465: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
-	363, // 466: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
-	369, // 467: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
-	364, // 468: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
-	189, // 469: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
-	190, // 470: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
-	191, // 471: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
-	192, // 472: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
-	193, // 473: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
-	195, // 474: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
-	196, // 475: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
-	348, // 476: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
-	267, // 477: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
-	0,   // 478: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
-	427, // 479: quorate.cluster.v1.TaskBegin.coded_detail:type_name -> quorate.Message
-	427, // 480: quorate.cluster.v1.TaskEnd.coded_reason:type_name -> quorate.Message
-	194, // 481: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
-	31,  // 482: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
-	34,  // 483: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	31,  // 484: quorate.cluster.v1.NotifySet.target:type_name -> quorate.cluster.v1.NotifyTarget
-	39,  // 485: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	41,  // 486: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
-	49,  // 487: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	427, // 488: quorate.cluster.v1.BackupEnd.coded_reason:type_name -> quorate.Message
-	43,  // 489: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
-	44,  // 490: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
-	427, // 491: quorate.cluster.v1.BackupReport.coded_summary:type_name -> quorate.Message
-	49,  // 492: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	51,  // 493: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	50,  // 494: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	54,  // 495: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	427, // 496: quorate.cluster.v1.PeerHeard.coded_silent:type_name -> quorate.Message
-	54,  // 497: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	49,  // 498: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	427, // 499: quorate.cluster.v1.ReplicaReceive.coded_fault:type_name -> quorate.Message
-	427, // 500: quorate.cluster.v1.ReplicaLeave.coded_cancel:type_name -> quorate.Message
-	53,  // 501: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	87,  // 502: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	120, // 503: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	427, // 504: quorate.cluster.v1.NodeDown.coded_reason:type_name -> quorate.Message
-	136, // 505: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	121, // 506: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	427, // 507: quorate.cluster.v1.PowerCut.coded_reason:type_name -> quorate.Message
-	427, // 508: quorate.cluster.v1.PowerFailed.coded_why:type_name -> quorate.Message
-	127, // 509: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	126, // 510: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	139, // 511: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	140, // 512: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	14,  // 513: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	427, // 514: quorate.cluster.v1.QuorumSet.coded_why:type_name -> quorate.Message
-	427, // 515: quorate.cluster.v1.VolumeAssign.coded_reason:type_name -> quorate.Message
-	144, // 516: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	142, // 517: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
-	427, // 518: quorate.cluster.v1.VolumeMove.coded_reason:type_name -> quorate.Message
-	147, // 519: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	172, // 520: quorate.cluster.v1.GroupAdd.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	156, // 521: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	151, // 522: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	149, // 523: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	18,  // 524: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	427, // 525: quorate.cluster.v1.GroupAnswer.coded_why:type_name -> quorate.Message
-	157, // 526: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	99,  // 527: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	96,  // 528: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	88,  // 529: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 530: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 531: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	427, // 532: quorate.cluster.v1.UpdateEnd.coded_why:type_name -> quorate.Message
-	93,  // 533: quorate.cluster.v1.UpdateBegun.baseline:type_name -> quorate.cluster.v1.Baseline
-	427, // 534: quorate.cluster.v1.UpdateProved.coded_lacks:type_name -> quorate.Message
-	426, // 535: quorate.cluster.v1.NetworkPlanSet.plan:type_name -> quorate.netplan.v1.NetworkPlan
-	427, // 536: quorate.cluster.v1.UpdateRan.coded_fault:type_name -> quorate.Message
-	100, // 537: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	16,  // 538: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	180, // 539: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	427, // 540: quorate.cluster.v1.GroupAssign.coded_reason:type_name -> quorate.Message
-	179, // 541: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	176, // 542: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	427, // 543: quorate.cluster.v1.GroupSaveEnd.coded_reason:type_name -> quorate.Message
-	305, // 544: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	306, // 545: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	174, // 546: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	171, // 547: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	427, // 548: quorate.cluster.v1.CheckpointsEnd.coded_fault:type_name -> quorate.Message
-	172, // 549: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	310, // 550: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
-	418, // 551: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
-	322, // 552: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
-	312, // 553: quorate.cluster.v1.EstateSource.access:type_name -> quorate.cluster.v1.EstateAccess
-	419, // 554: quorate.cluster.v1.EstateSource.networks:type_name -> quorate.cluster.v1.EstateSource.NetworksEntry
-	420, // 555: quorate.cluster.v1.EstateSource.choices:type_name -> quorate.cluster.v1.EstateSource.ChoicesEntry
-	315, // 556: quorate.cluster.v1.EstateImport.items:type_name -> quorate.cluster.v1.EstateItem
-	427, // 557: quorate.cluster.v1.EstateImport.coded_reason:type_name -> quorate.Message
-	421, // 558: quorate.cluster.v1.EstateImport.stored_networks:type_name -> quorate.cluster.v1.EstateImport.StoredNetworksEntry
-	313, // 559: quorate.cluster.v1.EstateItem.choice:type_name -> quorate.cluster.v1.EstateChoice
-	316, // 560: quorate.cluster.v1.EstateItem.networks:type_name -> quorate.cluster.v1.EstateNetwork
-	427, // 561: quorate.cluster.v1.EstateItem.coded_fault:type_name -> quorate.Message
-	313, // 562: quorate.cluster.v1.EstateItem.stored_choice:type_name -> quorate.cluster.v1.EstateChoice
-	312, // 563: quorate.cluster.v1.EstateSourceSet.access:type_name -> quorate.cluster.v1.EstateAccess
-	422, // 564: quorate.cluster.v1.EstateChoose.networks:type_name -> quorate.cluster.v1.EstateChoose.NetworksEntry
-	423, // 565: quorate.cluster.v1.EstateChoose.choices:type_name -> quorate.cluster.v1.EstateChoose.ChoicesEntry
-	427, // 566: quorate.cluster.v1.EstateStep.coded_fault:type_name -> quorate.Message
-	427, // 567: quorate.cluster.v1.EstateEnd.coded_reason:type_name -> quorate.Message
-	424, // 568: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
-	427, // 569: quorate.cluster.v1.FillProgress.coded_fault:type_name -> quorate.Message
-	324, // 570: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
-	427, // 571: quorate.cluster.v1.GroupMove.coded_reason:type_name -> quorate.Message
-	117, // 572: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	427, // 573: quorate.cluster.v1.MigrationStart.coded_balance:type_name -> quorate.Message
-	116, // 574: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	427, // 575: quorate.cluster.v1.StorageMoveFail.coded_reason:type_name -> quorate.Message
-	427, // 576: quorate.cluster.v1.MigrationEnd.coded_reason:type_name -> quorate.Message
-	427, // 577: quorate.cluster.v1.MigrationCancel.coded_reason:type_name -> quorate.Message
-	427, // 578: quorate.cluster.v1.Note.coded_text:type_name -> quorate.Message
-	9,   // 579: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	342, // 580: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	125, // 581: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	425, // 582: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	347, // 583: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 584: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	427, // 585: quorate.cluster.v1.DrainWaits.coded_why:type_name -> quorate.Message
-	427, // 586: quorate.cluster.v1.NodeHeld.coded_reason:type_name -> quorate.Message
-	362, // 587: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	20,  // 588: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
-	374, // 589: quorate.cluster.v1.ConsoleCertificate.acme:type_name -> quorate.cluster.v1.AcmeAccount
-	373, // 590: quorate.cluster.v1.ConsoleCertificateSet.certificate:type_name -> quorate.cluster.v1.ConsoleCertificate
-	120, // 591: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	139, // 592: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	141, // 593: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	147, // 594: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	118, // 595: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	119, // 596: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	157, // 597: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	31,  // 598: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	50,  // 599: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	53,  // 600: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	39,  // 601: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	41,  // 602: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	29,  // 603: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	63,  // 604: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
-	65,  // 605: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
-	77,  // 606: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
-	311, // 607: quorate.cluster.v1.State.EstateSourcesEntry.value:type_name -> quorate.cluster.v1.EstateSource
-	49,  // 608: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	427, // 609: quorate.cluster.v1.Backups.CodedFailedEntry.value:type_name -> quorate.Message
-	43,  // 610: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
-	106, // 611: quorate.cluster.v1.ChecksReport.MachinesEntry.value:type_name -> quorate.cluster.v1.MachineCheck
-	107, // 612: quorate.cluster.v1.ReplicaChecks.MachinesEntry.value:type_name -> quorate.cluster.v1.ReplicaCheck
-	123, // 613: quorate.cluster.v1.Node.UplinkSetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	123, // 614: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	123, // 615: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	144, // 616: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	313, // 617: quorate.cluster.v1.EstateSource.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
-	313, // 618: quorate.cluster.v1.EstateChoose.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
-	323, // 619: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
-	428, // 620: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	428, // 621: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	428, // 622: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	429, // 623: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	429, // 624: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	430, // 625: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	626, // [626:626] is the sub-list for method output_type
-	626, // [626:626] is the sub-list for method input_type
-	626, // [626:626] is the sub-list for extension type_name
-	620, // [620:626] is the sub-list for extension extendee
-	0,   // [0:620] is the sub-list for field type_name
+	140, // 165: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
+	130, // 166: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
+	128, // 167: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
+	125, // 168: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
+	127, // 169: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
+	124, // 170: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
+	102, // 171: quorate.cluster.v1.Node.checks:type_name -> quorate.cluster.v1.NodeChecks
+	93,  // 172: quorate.cluster.v1.Node.image_trial:type_name -> quorate.cluster.v1.ImageTrial
+	411, // 173: quorate.cluster.v1.Node.uplink_setbacks:type_name -> quorate.cluster.v1.Node.UplinkSetbacksEntry
+	122, // 174: quorate.cluster.v1.Node.silence:type_name -> quorate.cluster.v1.Silence
+	11,  // 175: quorate.cluster.v1.Silence.cause:type_name -> quorate.cluster.v1.SilenceCause
+	11,  // 176: quorate.cluster.v1.NodeSilence.cause:type_name -> quorate.cluster.v1.SilenceCause
+	412, // 177: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
+	12,  // 178: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
+	430, // 179: quorate.cluster.v1.Drain.coded_waits:type_name -> quorate.Message
+	413, // 180: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
+	430, // 181: quorate.cluster.v1.Setback.coded_why:type_name -> quorate.Message
+	414, // 182: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
+	138, // 183: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
+	136, // 184: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
+	135, // 185: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
+	134, // 186: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
+	133, // 187: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
+	132, // 188: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
+	131, // 189: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
+	91,  // 190: quorate.cluster.v1.NodeFacts.image:type_name -> quorate.cluster.v1.NodeImage
+	91,  // 191: quorate.cluster.v1.NodeFacts.previous_image:type_name -> quorate.cluster.v1.NodeImage
+	137, // 192: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
+	415, // 193: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
+	13,  // 194: quorate.cluster.v1.Bridge.uplink_state:type_name -> quorate.cluster.v1.UplinkState
+	14,  // 195: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
+	430, // 196: quorate.cluster.v1.Fence.coded_reason:type_name -> quorate.Message
+	139, // 197: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
+	15,  // 198: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
+	430, // 199: quorate.cluster.v1.Quorum.coded_why:type_name -> quorate.Message
+	16,  // 200: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
+	416, // 201: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
+	143, // 202: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
+	417, // 203: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
+	146, // 204: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
+	145, // 205: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
+	430, // 206: quorate.cluster.v1.VolumeStatus.coded_reason:type_name -> quorate.Message
+	149, // 207: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
+	148, // 208: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
+	17,  // 209: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
+	182, // 210: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
+	184, // 211: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
+	180, // 212: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
+	181, // 213: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
+	161, // 214: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
+	174, // 215: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
+	430, // 216: quorate.cluster.v1.Group.coded_not_saved:type_name -> quorate.Message
+	159, // 217: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	158, // 218: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
+	154, // 219: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
+	47,  // 220: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
+	152, // 221: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
+	153, // 222: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
+	183, // 223: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
+	175, // 224: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	365, // 225: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	162, // 226: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
+	166, // 227: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
+	107, // 228: quorate.cluster.v1.Group.check:type_name -> quorate.cluster.v1.MachineCheck
+	19,  // 229: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
+	20,  // 230: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
+	20,  // 231: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
+	20,  // 232: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
+	430, // 233: quorate.cluster.v1.GuestHealth.coded_detail:type_name -> quorate.Message
+	20,  // 234: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
+	19,  // 235: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	418, // 236: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
+	155, // 237: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
+	156, // 238: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
+	430, // 239: quorate.cluster.v1.ResourceStatus.coded_detail:type_name -> quorate.Message
+	430, // 240: quorate.cluster.v1.ResourceStatus.coded_fault:type_name -> quorate.Message
+	430, // 241: quorate.cluster.v1.ResourceStatus.coded_unstopped:type_name -> quorate.Message
+	21,  // 242: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
+	22,  // 243: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
+	151, // 244: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
+	23,  // 245: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
+	0,   // 246: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 247: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 248: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
+	166, // 249: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
+	24,  // 250: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	419, // 251: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
+	420, // 252: quorate.cluster.v1.Shutdown.epochs:type_name -> quorate.cluster.v1.Shutdown.EpochsEntry
+	24,  // 253: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	430, // 254: quorate.cluster.v1.SavedState.coded_fault:type_name -> quorate.Message
+	179, // 255: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
+	176, // 256: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
+	177, // 257: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	312, // 258: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
+	178, // 259: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
+	430, // 260: quorate.cluster.v1.Checkpoints.coded_failed_why:type_name -> quorate.Message
+	430, // 261: quorate.cluster.v1.Checkpoints.coded_fault:type_name -> quorate.Message
+	327, // 262: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
+	174, // 263: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
+	25,  // 264: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
+	430, // 265: quorate.cluster.v1.StorageMove.coded_reason:type_name -> quorate.Message
+	18,  // 266: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
+	430, // 267: quorate.cluster.v1.GroupStatus.coded_detail:type_name -> quorate.Message
+	181, // 268: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
+	157, // 269: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
+	183, // 270: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
+	183, // 271: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
+	26,  // 272: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
+	181, // 273: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
+	118, // 274: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
+	186, // 275: quorate.cluster.v1.RecordSettings.syslog:type_name -> quorate.cluster.v1.Syslog
+	430, // 276: quorate.cluster.v1.Event.coded_text:type_name -> quorate.Message
+	190, // 277: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
+	27,  // 278: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
+	430, // 279: quorate.cluster.v1.Result.coded_message:type_name -> quorate.Message
+	240, // 280: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
+	244, // 281: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
+	245, // 282: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
+	250, // 283: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
+	251, // 284: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
+	241, // 285: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
+	252, // 286: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
+	257, // 287: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
+	258, // 288: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
+	254, // 289: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
+	255, // 290: quorate.cluster.v1.Command.portal_remove:type_name -> quorate.cluster.v1.PortalRemove
+	256, // 291: quorate.cluster.v1.Command.disk_remove:type_name -> quorate.cluster.v1.DiskRemove
+	260, // 292: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
+	261, // 293: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
+	262, // 294: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
+	263, // 295: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
+	243, // 296: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
+	272, // 297: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
+	293, // 298: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
+	294, // 299: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
+	295, // 300: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
+	296, // 301: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
+	332, // 302: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
+	340, // 303: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
+	341, // 304: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
+	342, // 305: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
+	343, // 306: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
+	259, // 307: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
+	242, // 308: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
+	344, // 309: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
+	346, // 310: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
+	347, // 311: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
+	348, // 312: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
+	239, // 313: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
+	253, // 314: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
+	264, // 315: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
+	265, // 316: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
+	271, // 317: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
+	266, // 318: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
+	267, // 319: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
+	268, // 320: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
+	333, // 321: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
+	334, // 322: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
+	335, // 323: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
+	336, // 324: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
+	337, // 325: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
+	338, // 326: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
+	339, // 327: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
+	269, // 328: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
+	297, // 329: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
+	298, // 330: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
+	299, // 331: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
+	300, // 332: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
+	301, // 333: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
+	331, // 334: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
+	330, // 335: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
+	219, // 336: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
+	220, // 337: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
+	222, // 338: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
+	223, // 339: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
+	221, // 340: quorate.cluster.v1.Command.peer_move:type_name -> quorate.cluster.v1.PeerMove
+	224, // 341: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
+	225, // 342: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
+	226, // 343: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
+	227, // 344: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
+	228, // 345: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
+	229, // 346: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
+	230, // 347: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
+	231, // 348: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
+	232, // 349: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
+	233, // 350: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
+	302, // 351: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
+	303, // 352: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
+	305, // 353: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
+	304, // 354: quorate.cluster.v1.Command.checkpoint_rename:type_name -> quorate.cluster.v1.CheckpointRename
+	306, // 355: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
+	307, // 356: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
+	310, // 357: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
+	311, // 358: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
+	329, // 359: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
+	328, // 360: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
+	215, // 361: quorate.cluster.v1.Command.backup_checked:type_name -> quorate.cluster.v1.BackupChecked
+	216, // 362: quorate.cluster.v1.Command.backup_reporting_set:type_name -> quorate.cluster.v1.BackupReportingSet
+	217, // 363: quorate.cluster.v1.Command.backup_report:type_name -> quorate.cluster.v1.BackupReport
+	349, // 364: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
+	353, // 365: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
+	354, // 366: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
+	355, // 367: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
+	356, // 368: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
+	357, // 369: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
+	358, // 370: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
+	359, // 371: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
+	360, // 372: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
+	361, // 373: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
+	362, // 374: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
+	363, // 375: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
+	123, // 376: quorate.cluster.v1.Command.node_silence:type_name -> quorate.cluster.v1.NodeSilence
+	273, // 377: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
+	278, // 378: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
+	279, // 379: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
+	280, // 380: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
+	292, // 381: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
+	281, // 382: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
+	282, // 383: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
+	283, // 384: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
+	284, // 385: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
+	285, // 386: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
+	286, // 387: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
+	287, // 388: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
+	288, // 389: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
+	291, // 390: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
+	246, // 391: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
+	247, // 392: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
+	249, // 393: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
+	248, // 394: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
+	274, // 395: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
+	275, // 396: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
+	276, // 397: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
+	277, // 398: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
+	234, // 399: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
+	235, // 400: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
+	236, // 401: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
+	237, // 402: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
+	238, // 403: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
+	200, // 404: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
+	201, // 405: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
+	202, // 406: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
+	203, // 407: quorate.cluster.v1.Command.notify_set:type_name -> quorate.cluster.v1.NotifySet
+	204, // 408: quorate.cluster.v1.Command.notify_tried:type_name -> quorate.cluster.v1.NotifyTried
+	205, // 409: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
+	206, // 410: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
+	207, // 411: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
+	208, // 412: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
+	209, // 413: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
+	210, // 414: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
+	211, // 415: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
+	212, // 416: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
+	213, // 417: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
+	218, // 418: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
+	214, // 419: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
+	352, // 420: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
+	364, // 421: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
+	70,  // 422: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
+	71,  // 423: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
+	72,  // 424: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
+	73,  // 425: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
+	84,  // 426: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
+	85,  // 427: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
+	86,  // 428: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
+	87,  // 429: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
+	76,  // 430: quorate.cluster.v1.Command.sign_in_policy_set:type_name -> quorate.cluster.v1.SignInPolicySet
+	79,  // 431: quorate.cluster.v1.Command.sessions_seen:type_name -> quorate.cluster.v1.SessionsSeen
+	290, // 432: quorate.cluster.v1.Command.network_plan_set:type_name -> quorate.cluster.v1.NetworkPlanSet
+	289, // 433: quorate.cluster.v1.Command.update_proved:type_name -> quorate.cluster.v1.UpdateProved
+	80,  // 434: quorate.cluster.v1.Command.access_end:type_name -> quorate.cluster.v1.AccessEnd
+	74,  // 435: quorate.cluster.v1.Command.account_wrong_codes:type_name -> quorate.cluster.v1.AccountWrongCodes
+	83,  // 436: quorate.cluster.v1.Command.console_key_set:type_name -> quorate.cluster.v1.ConsoleKey
+	378, // 437: quorate.cluster.v1.Command.console_certificate_set:type_name -> quorate.cluster.v1.ConsoleCertificateSet
+	379, // 438: quorate.cluster.v1.Command.signing_request_set:type_name -> quorate.cluster.v1.SigningRequest
+	373, // 439: quorate.cluster.v1.Command.server_settings_set:type_name -> quorate.cluster.v1.ServerSettings
+	374, // 440: quorate.cluster.v1.Command.ups_set:type_name -> quorate.cluster.v1.Ups
+	320, // 441: quorate.cluster.v1.Command.estate_source_set:type_name -> quorate.cluster.v1.EstateSourceSet
+	321, // 442: quorate.cluster.v1.Command.estate_source_remove:type_name -> quorate.cluster.v1.EstateSourceRemove
+	322, // 443: quorate.cluster.v1.Command.estate_choose:type_name -> quorate.cluster.v1.EstateChoose
+	317, // 444: quorate.cluster.v1.Command.estate_begin:type_name -> quorate.cluster.v1.EstateImport
+	323, // 445: quorate.cluster.v1.Command.estate_step:type_name -> quorate.cluster.v1.EstateStep
+	324, // 446: quorate.cluster.v1.Command.estate_end:type_name -> quorate.cluster.v1.EstateEnd
+	81,  // 447: quorate.cluster.v1.Command.submission_begin:type_name -> quorate.cluster.v1.Submission
+	81,  // 448: quorate.cluster.v1.Command.submission_end:type_name -> quorate.cluster.v1.Submission
+	163, // 449: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
+	164, // 450: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
+	109, // 451: quorate.cluster.v1.Command.checks_report:type_name -> quorate.cluster.v1.ChecksReport
+	110, // 452: quorate.cluster.v1.Command.checks_age:type_name -> quorate.cluster.v1.ChecksAge
+	111, // 453: quorate.cluster.v1.Command.replica_checks:type_name -> quorate.cluster.v1.ReplicaChecks
+	112, // 454: quorate.cluster.v1.Command.acknowledge:type_name -> quorate.cluster.v1.Acknowledgement
+	113, // 455: quorate.cluster.v1.Command.acknowledgement_remove:type_name -> quorate.cluster.v1.AcknowledgementRemove
+	114, // 456: quorate.cluster.v1.Command.problems_announce:type_name -> quorate.cluster.v1.ProblemsAnnounce
+	368, // 457: quorate.cluster.v1.Command.quota_set:type_name -> quorate.cluster.v1.Quota
+	369, // 458: quorate.cluster.v1.Command.quota_remove:type_name -> quorate.cluster.v1.QuotaRemove
+	185, // 459: quorate.cluster.v1.Command.record_set:type_name -> quorate.cluster.v1.RecordSettings
+	187, // 460: quorate.cluster.v1.Command.syslog_remove:type_name -> quorate.cluster.v1.SyslogRemove
+	370, // 461: quorate.cluster.v1.Command.quota_reserve:type_name -> quorate.cluster.v1.QuotaReservation
+	371, // 462: quorate.cluster.v1.Command.quota_release:type_name -> quorate.cluster.v1.QuotaRelease
+	165, // 463: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
+	167, // 464: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
+	169, // 465: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
+	170, // 466: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
+	171, // 467: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
+	172, // 468: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
+	173, // 469: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
+	366, // 470: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
+	372, // 471: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
+	367, // 472: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
+	192, // 473: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
+	193, // 474: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
+	194, // 475: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
+	195, // 476: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
+	196, // 477: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
+	198, // 478: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
+	199, // 479: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
+	351, // 480: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
+	270, // 481: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
+	0,   // 482: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
+	430, // 483: quorate.cluster.v1.TaskBegin.coded_detail:type_name -> quorate.Message
+	430, // 484: quorate.cluster.v1.TaskEnd.coded_reason:type_name -> quorate.Message
+	197, // 485: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
+	32,  // 486: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
+	35,  // 487: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	32,  // 488: quorate.cluster.v1.NotifySet.target:type_name -> quorate.cluster.v1.NotifyTarget
+	40,  // 489: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
+	42,  // 490: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	50,  // 491: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
+	430, // 492: quorate.cluster.v1.BackupEnd.coded_reason:type_name -> quorate.Message
+	44,  // 493: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
+	45,  // 494: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
+	430, // 495: quorate.cluster.v1.BackupReport.coded_summary:type_name -> quorate.Message
+	50,  // 496: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	52,  // 497: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	51,  // 498: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	55,  // 499: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	430, // 500: quorate.cluster.v1.PeerHeard.coded_silent:type_name -> quorate.Message
+	55,  // 501: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	50,  // 502: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	430, // 503: quorate.cluster.v1.ReplicaReceive.coded_fault:type_name -> quorate.Message
+	430, // 504: quorate.cluster.v1.ReplicaLeave.coded_cancel:type_name -> quorate.Message
+	54,  // 505: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	88,  // 506: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	121, // 507: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	430, // 508: quorate.cluster.v1.NodeDown.coded_reason:type_name -> quorate.Message
+	139, // 509: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	124, // 510: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	430, // 511: quorate.cluster.v1.PowerCut.coded_reason:type_name -> quorate.Message
+	430, // 512: quorate.cluster.v1.PowerFailed.coded_why:type_name -> quorate.Message
+	130, // 513: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	129, // 514: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	142, // 515: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	143, // 516: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	15,  // 517: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	430, // 518: quorate.cluster.v1.QuorumSet.coded_why:type_name -> quorate.Message
+	430, // 519: quorate.cluster.v1.VolumeAssign.coded_reason:type_name -> quorate.Message
+	147, // 520: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	145, // 521: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
+	430, // 522: quorate.cluster.v1.VolumeMove.coded_reason:type_name -> quorate.Message
+	150, // 523: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	175, // 524: quorate.cluster.v1.GroupAdd.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	159, // 525: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	154, // 526: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	152, // 527: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	19,  // 528: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	430, // 529: quorate.cluster.v1.GroupAnswer.coded_why:type_name -> quorate.Message
+	160, // 530: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	100, // 531: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	97,  // 532: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	89,  // 533: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 534: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 535: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	430, // 536: quorate.cluster.v1.UpdateEnd.coded_why:type_name -> quorate.Message
+	94,  // 537: quorate.cluster.v1.UpdateBegun.baseline:type_name -> quorate.cluster.v1.Baseline
+	430, // 538: quorate.cluster.v1.UpdateProved.coded_lacks:type_name -> quorate.Message
+	429, // 539: quorate.cluster.v1.NetworkPlanSet.plan:type_name -> quorate.netplan.v1.NetworkPlan
+	430, // 540: quorate.cluster.v1.UpdateRan.coded_fault:type_name -> quorate.Message
+	101, // 541: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	17,  // 542: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	183, // 543: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	430, // 544: quorate.cluster.v1.GroupAssign.coded_reason:type_name -> quorate.Message
+	182, // 545: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	179, // 546: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	430, // 547: quorate.cluster.v1.GroupSaveEnd.coded_reason:type_name -> quorate.Message
+	308, // 548: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	309, // 549: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	177, // 550: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	174, // 551: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	430, // 552: quorate.cluster.v1.CheckpointsEnd.coded_fault:type_name -> quorate.Message
+	175, // 553: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	313, // 554: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
+	421, // 555: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
+	325, // 556: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
+	315, // 557: quorate.cluster.v1.EstateSource.access:type_name -> quorate.cluster.v1.EstateAccess
+	422, // 558: quorate.cluster.v1.EstateSource.networks:type_name -> quorate.cluster.v1.EstateSource.NetworksEntry
+	423, // 559: quorate.cluster.v1.EstateSource.choices:type_name -> quorate.cluster.v1.EstateSource.ChoicesEntry
+	318, // 560: quorate.cluster.v1.EstateImport.items:type_name -> quorate.cluster.v1.EstateItem
+	430, // 561: quorate.cluster.v1.EstateImport.coded_reason:type_name -> quorate.Message
+	424, // 562: quorate.cluster.v1.EstateImport.stored_networks:type_name -> quorate.cluster.v1.EstateImport.StoredNetworksEntry
+	316, // 563: quorate.cluster.v1.EstateItem.choice:type_name -> quorate.cluster.v1.EstateChoice
+	319, // 564: quorate.cluster.v1.EstateItem.networks:type_name -> quorate.cluster.v1.EstateNetwork
+	430, // 565: quorate.cluster.v1.EstateItem.coded_fault:type_name -> quorate.Message
+	316, // 566: quorate.cluster.v1.EstateItem.stored_choice:type_name -> quorate.cluster.v1.EstateChoice
+	315, // 567: quorate.cluster.v1.EstateSourceSet.access:type_name -> quorate.cluster.v1.EstateAccess
+	425, // 568: quorate.cluster.v1.EstateChoose.networks:type_name -> quorate.cluster.v1.EstateChoose.NetworksEntry
+	426, // 569: quorate.cluster.v1.EstateChoose.choices:type_name -> quorate.cluster.v1.EstateChoose.ChoicesEntry
+	430, // 570: quorate.cluster.v1.EstateStep.coded_fault:type_name -> quorate.Message
+	430, // 571: quorate.cluster.v1.EstateEnd.coded_reason:type_name -> quorate.Message
+	427, // 572: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
+	430, // 573: quorate.cluster.v1.FillProgress.coded_fault:type_name -> quorate.Message
+	327, // 574: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
+	430, // 575: quorate.cluster.v1.GroupMove.coded_reason:type_name -> quorate.Message
+	118, // 576: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	430, // 577: quorate.cluster.v1.MigrationStart.coded_balance:type_name -> quorate.Message
+	117, // 578: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	430, // 579: quorate.cluster.v1.StorageMoveFail.coded_reason:type_name -> quorate.Message
+	430, // 580: quorate.cluster.v1.MigrationEnd.coded_reason:type_name -> quorate.Message
+	430, // 581: quorate.cluster.v1.MigrationCancel.coded_reason:type_name -> quorate.Message
+	430, // 582: quorate.cluster.v1.Note.coded_text:type_name -> quorate.Message
+	9,   // 583: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	345, // 584: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	128, // 585: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	428, // 586: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	350, // 587: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	12,  // 588: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	430, // 589: quorate.cluster.v1.DrainWaits.coded_why:type_name -> quorate.Message
+	430, // 590: quorate.cluster.v1.NodeHeld.coded_reason:type_name -> quorate.Message
+	365, // 591: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	21,  // 592: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
+	377, // 593: quorate.cluster.v1.ConsoleCertificate.acme:type_name -> quorate.cluster.v1.AcmeAccount
+	376, // 594: quorate.cluster.v1.ConsoleCertificateSet.certificate:type_name -> quorate.cluster.v1.ConsoleCertificate
+	121, // 595: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	142, // 596: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	144, // 597: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	150, // 598: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	119, // 599: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	120, // 600: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	160, // 601: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	32,  // 602: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	51,  // 603: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	54,  // 604: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	40,  // 605: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	42,  // 606: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	30,  // 607: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	64,  // 608: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
+	66,  // 609: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
+	78,  // 610: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
+	314, // 611: quorate.cluster.v1.State.EstateSourcesEntry.value:type_name -> quorate.cluster.v1.EstateSource
+	50,  // 612: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	430, // 613: quorate.cluster.v1.Backups.CodedFailedEntry.value:type_name -> quorate.Message
+	44,  // 614: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
+	107, // 615: quorate.cluster.v1.ChecksReport.MachinesEntry.value:type_name -> quorate.cluster.v1.MachineCheck
+	108, // 616: quorate.cluster.v1.ReplicaChecks.MachinesEntry.value:type_name -> quorate.cluster.v1.ReplicaCheck
+	126, // 617: quorate.cluster.v1.Node.UplinkSetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	126, // 618: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	126, // 619: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	147, // 620: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	316, // 621: quorate.cluster.v1.EstateSource.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
+	316, // 622: quorate.cluster.v1.EstateChoose.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
+	326, // 623: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
+	431, // 624: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	431, // 625: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	431, // 626: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	432, // 627: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	432, // 628: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	433, // 629: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	630, // [630:630] is the sub-list for method output_type
+	630, // [630:630] is the sub-list for method input_type
+	630, // [630:630] is the sub-list for extension type_name
+	624, // [624:630] is the sub-list for extension extendee
+	0,   // [0:624] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
@@ -35676,7 +36002,7 @@ func file_cluster_clusterpb_cluster_proto_init() {
 	file_cluster_clusterpb_cluster_proto_msgTypes[47].OneofWrappers = []any{}
 	file_cluster_clusterpb_cluster_proto_msgTypes[83].OneofWrappers = []any{}
 	file_cluster_clusterpb_cluster_proto_msgTypes[90].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[161].OneofWrappers = []any{
+	file_cluster_clusterpb_cluster_proto_msgTypes[163].OneofWrappers = []any{
 		(*Command_NodeAdd)(nil),
 		(*Command_NodeDown)(nil),
 		(*Command_FenceProof)(nil),
@@ -35773,6 +36099,7 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*Command_DisarmLeft)(nil),
 		(*Command_Arm)(nil),
 		(*Command_NodeHeld)(nil),
+		(*Command_NodeSilence)(nil),
 		(*Command_GroupPolicySet)(nil),
 		(*Command_AffinitySet)(nil),
 		(*Command_AffinityRemove)(nil),
@@ -35879,24 +36206,24 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*Command_DirectorySeen)(nil),
 		(*Command_VolumeUnmap)(nil),
 	}
-	file_cluster_clusterpb_cluster_proto_msgTypes[192].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[233].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[277].OneofWrappers = []any{
+	file_cluster_clusterpb_cluster_proto_msgTypes[194].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[235].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[279].OneofWrappers = []any{
 		(*CheckpointsStep_LayerMade)(nil),
 		(*CheckpointsStep_Taken)(nil),
 		(*CheckpointsStep_Merged)(nil),
 		(*CheckpointsStep_Filled)(nil),
 	}
-	file_cluster_clusterpb_cluster_proto_msgTypes[317].OneofWrappers = []any{}
 	file_cluster_clusterpb_cluster_proto_msgTypes[319].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[338].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[321].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[340].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_clusterpb_cluster_proto_rawDesc), len(file_cluster_clusterpb_cluster_proto_rawDesc)),
-			NumEnums:      27,
-			NumMessages:   399,
+			NumEnums:      28,
+			NumMessages:   401,
 			NumExtensions: 6,
 			NumServices:   0,
 		},

@@ -77,3 +77,6 @@ func (l *Lease) Revoke() {
 
 // Span is the length of the present lease, or 0 if there is none.
 func (l *Lease) Span() time.Duration { return l.span }
+
+// Until is when the lease ends, or 0 if there is none.
+func (l *Lease) Until() time.Duration { return l.until }

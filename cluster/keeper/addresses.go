@@ -93,15 +93,18 @@ func (k *Keeper) holdAddress(ctx context.Context, addr netip.Addr, subnet netip.
 	return nil
 }
 
-// needLeaseOf is needLease, and also checks the node's epoch unless epoch is 0. After an epoch has ended,
-// whatever it authorized may belong to another node, even if this node has a new lease.
+// needLeaseOf is needLease for the parts of groups. It also checks the node's epoch unless epoch is 0. After an epoch has ended or
+// the lease has lapsed, whatever it authorized may belong to another node, even if this node has a new lease.
 func (k *Keeper) needLeaseOf(epoch uint64) error {
 	if err := k.needLease(); err != nil {
 		return err
 	}
 	k.mu.Lock()
-	now := k.conf.NodeEpoch // conf is not nil, because there is a lease
+	now, stopped := k.conf.NodeEpoch, k.groupsStopped // conf is not nil, because there is a lease
 	k.mu.Unlock()
+	if stopped {
+		return rpcerr.Refusedf("the lease had expired, and clusterd has not resumed the groups yet")
+	}
 	if epoch != 0 && epoch != now {
 		return rpcerr.Refusedf("epoch %d of the node is over: the node is at epoch %d", epoch, now)
 	}

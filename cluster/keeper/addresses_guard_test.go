@@ -22,7 +22,7 @@ import (
 const ownNetwork = "QUORATE_TEST_OWN_NETWORK"
 
 // inOwnNetwork reruns the calling test in a process with its own network namespace. It returns true in that
-// process and false in the parent.
+// daemon and false in the parent.
 func inOwnNetwork(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv(ownNetwork) != "" {
@@ -143,7 +143,6 @@ func TestRemovedAddressIsRestored(t *testing.T) {
 	for _, a := range kept {
 		wait.For(t, a.addr.String()+" goes with the lease", func() bool { return !isOn(t, l, a.addr) })
 	}
-	wait.For(t, "fenced", func() bool { return n.fetchStatus().State == string(fenced) })
 	assign(t, l, "192.0.2.12/24") // noded sees the change, and restores nothing
 	wait.For(t, "it was looked at", func() bool { return len(n.addresses()) == 0 })
 	for _, a := range kept {

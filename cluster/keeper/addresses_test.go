@@ -116,27 +116,26 @@ func TestAddressGoesWithTheLease(t *testing.T) {
 	if err := n.hold(); err == nil || !strings.Contains(err.Error(), "no lease") {
 		t.Fatalf("HoldAddress without a lease = %v, want an error that contains \"no lease\"", err)
 	}
-	// The lease is lost while the address is probed.
-	r.leader.set(r.leader.silent, 1, false)
-	n.configure(r, 2)
-	wait.For(t, "active", func() bool { return n.fetchStatus().State == string(active) })
+	r.endLapse(n)
+	if err := n.hold(); err == nil || p.holds() {
+		t.Fatalf("HoldAddress before the groups are resumed = %v, want an error: the address may have moved", err)
+	}
+	n.resumeGroups(t)
+	// The lease is lost, and regained, while the address is probed.
 	p.probing = func() {
-		r.leader.set(r.leader.silent, 1, true)
-		wait.For(t, "fenced", func() bool { return n.fetchStatus().State == string(fenced) })
+		r.lapse(n)
+		r.endLapse(n)
 	}
 	if err := n.hold(); err == nil || p.holds() {
 		t.Fatalf("HoldAddress that loses the lease during its probe = %v, want an error and the address not added", err)
 	}
 }
 
-// TestMachinesAreKilledWhileAnInterfaceHangs checks that VMs are killed without waiting for a hung network
+// TestMachinesAreHeldWhileAnInterfaceHangs checks that VMs are frozen without waiting for a hung network
 // driver, which may be the cause of the lost lease, and that the address is removed later.
-func TestMachinesAreKilledWhileAnInterfaceHangs(t *testing.T) {
+func TestMachinesAreHeldWhileAnInterfaceHangs(t *testing.T) {
 	r := newRig(t)
 	n, p := r.withFakeAddresses(1)
-	var once sync.Once
-	killed := make(chan struct{})
-	n.kills = func() { once.Do(func() { close(killed) }) }
 	must(t, n.hold())
 	hangs, goesOn := make(chan struct{}), make(chan struct{})
 	n.addressing.Lock() // noded also checks its addresses periodically
@@ -146,11 +145,7 @@ func TestMachinesAreKilledWhileAnInterfaceHangs(t *testing.T) {
 	go func() { n.restoreAddress(held); close(looked) }()
 	<-hangs
 	r.leader.set(r.leader.silent, 1, true)
-	select {
-	case <-killed:
-	case <-time.After(20 * time.Second):
-		t.Error("the lease has expired, but the VMs still run")
-	}
+	wait.For(t, "the VMs are frozen", n.isFrozen.Load)
 	close(goesOn)
 	wait.For(t, "the address is gone", func() bool {
 		select {
@@ -192,8 +187,7 @@ func TestAddressDoesNotOutliveItsEpoch(t *testing.T) {
 	r := newRig(t)
 	n, p := r.withFakeAddresses(1)
 	p.probing = func() {
-		r.leader.set(r.leader.silent, 1, true)
-		wait.For(t, "fenced", func() bool { return n.fetchStatus().State == string(fenced) })
+		r.expel(n)
 		r.leader.set(r.leader.silent, 1, false)
 		n.configure(r, 2)
 		wait.For(t, "active again", func() bool { return n.fetchStatus().State == string(active) })

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quorate/cluster/fence"
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/csv"
 	"quorate/csv/client"
@@ -36,6 +37,7 @@ type attached struct {
 	initiator string
 	open      func(context.Context, *keeperpb.Lun, string) (disk.LUN, error)
 	gate      *gate
+	lease     *storageLease
 	c         *client.Client
 	m         *mount.Mount
 	// opened records open files for the next noded; it is nil if no other process can take over. hand holds
@@ -184,7 +186,7 @@ func (a *attached) watch(tenure context.Context, c *coordinator.Coordinator, epo
 		a.mu.Lock()
 		a.fault = fault.Error()
 		stop := a.ended || a.coord != c
-		if !stop && errors.Is(fault, disk.ErrFenced) {
+		if !stop && errors.Is(fault, disk.ErrFenced) && !errors.Is(fault, fence.ErrNoLease) {
 			a.coord, stop = nil, true
 		}
 		a.mu.Unlock()

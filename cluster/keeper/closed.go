@@ -120,7 +120,7 @@ func (k *Keeper) writeClosed(ctx context.Context, name string, at *keeperpb.Lun,
 	if err := k.updateConfig(func(c *config) { c.LUNs[name] = usedLUN{a.lun, a.key, a.id} }); err != nil {
 		return errors.Join(err, lun.Close())
 	}
-	guard, err := k.register(ctx, lun, a)
+	guard, err := k.register(ctx, lun, a, k.permit)
 	if err != nil {
 		return errors.Join(fmt.Errorf("volume %q: %w", name, err), lun.Close(), k.forget(name))
 	}

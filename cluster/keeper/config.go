@@ -14,6 +14,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster/fence/storagelease"
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/trust"
 	"quorate/disk"
@@ -30,6 +31,9 @@ type config struct {
 	Heartbeat  int64    `json:"heartbeat_ms"`
 	// LargeVolumes allows version 2 of the volume format.
 	LargeVolumes bool `json:"large_volumes,omitempty"`
+	// LeaseSlot is the node's slot for leases from the storage, or 0 if it must not use them. ClusterTag identifies the cluster there.
+	LeaseSlot  int    `json:"lease_slot,omitempty"`
+	ClusterTag uint32 `json:"cluster_tag,omitempty"`
 	// FencedEpoch is the last epoch whose lease was lost or given back.
 	FencedEpoch uint64 `json:"fenced_epoch"`
 	// LUNs holds, by volume, the LUNs on which this node may have writes in flight. After a crash or a power
@@ -116,15 +120,23 @@ func configOf(m *keeperpb.ConfigureRequest) (config, error) {
 		fault("heartbeat_ms %d, lease_ms %d: the heartbeat must be at least %d, the lease at least two heartbeats and at most %d",
 			m.HeartbeatMs, m.LeaseMs, minHeartbeat, maxLease)
 	}
+	if m.LeaseSlot > storagelease.Slots {
+		fault("lease_slot: %d: must be at most %d", m.LeaseSlot, storagelease.Slots)
+	}
 	c := config{
 		ClusterID: m.ClusterId, NodeID: m.NodeId, NodeName: m.NodeName, NodeEpoch: m.NodeEpoch,
 		LeasePeers: m.LeasePeers, Lease: m.LeaseMs, Heartbeat: m.HeartbeatMs, LargeVolumes: m.LargeVolumes,
+		LeaseSlot: int(m.LeaseSlot), ClusterTag: m.ClusterTag,
 	}
 	return c, errors.Join(errs...)
 }
 
 func (c config) heartbeat() time.Duration { return time.Duration(c.Heartbeat) * time.Millisecond }
 func (c config) lease() time.Duration     { return time.Duration(c.Lease) * time.Millisecond }
+
+func (c config) holder() storagelease.Holder {
+	return storagelease.Holder{Cluster: c.ClusterTag, Node: c.NodeID, Epoch: c.NodeEpoch}
+}
 
 const configFile = "noded.json"
 

@@ -31,6 +31,7 @@ type directoryVolume struct {
 	name, path, dir, id string
 	epoch               uint64
 	d                   *directory.Directory
+	lease               *storageLease
 	probing             atomic.Bool
 
 	mu sync.Mutex
@@ -38,6 +39,13 @@ type directoryVolume struct {
 	seen       time.Duration // time of the last successful probe, on Options.Clock
 	fault      error         // error of the last completed probe
 	size, free int64
+}
+
+func newDirectoryVolume(v savedDirectory) *directoryVolume {
+	return &directoryVolume{
+		name: v.Name, path: v.Path, dir: v.Directory, id: v.ID, epoch: v.Epoch, d: directory.New(v.Directory),
+		lease: &storageLease{volume: v.Name, own: directory.NewLeases(v.Directory), others: directory.NewLeases(v.Directory)},
+	}
 }
 
 // directoryLost is how long a directory may be unresponsive before it is considered lost.
@@ -54,9 +62,12 @@ func (k *Keeper) attachDirectory(ctx context.Context, m *keeperpb.AttachRequest,
 	if !filepath.IsAbs(m.Directory) || m.Id == "" {
 		return "", rpcerr.Invalidf("attach volume %q: the directory %q must be an absolute path, with its id", m.Volume, m.Directory)
 	}
-	s := &directoryVolume{name: m.Volume, path: path, dir: m.Directory, id: m.Id, epoch: m.Epoch, d: directory.New(m.Directory)}
+	s := newDirectoryVolume(savedDirectory{m.Volume, path, m.Directory, m.Id, m.Epoch})
 	if err := k.probeDirectory(ctx, s); err != nil {
 		return "", rpcerr.Refusedf("attach volume %q: %w", m.Volume, err)
+	}
+	if err := k.revokeEarlier(ctx, s.lease, m); err != nil {
+		return "", err
 	}
 	if err := os.MkdirAll(path, 0o755); err != nil {
 		return "", fmt.Errorf("attach volume %q: %w", m.Volume, err)
@@ -64,18 +75,26 @@ func (k *Keeper) attachDirectory(ctx context.Context, m *keeperpb.AttachRequest,
 	if err := bindDirectory(s.dir, path); err != nil {
 		return "", fmt.Errorf("attach volume %q: bind-mount %s at %s: %w", m.Volume, s.dir, path, err)
 	}
-	k.mu.Lock()
-	ok := k.state == active && !k.stopping
-	if ok {
-		k.shared[s.name] = s
-	}
-	k.mu.Unlock()
-	if !ok {
-		return "", errors.Join(connect.NewError(connect.CodeFailedPrecondition, errors.New("the lease was lost meanwhile")),
-			unix.Unmount(path, unix.MNT_DETACH))
+	if err := k.addDirectory(s); err != nil {
+		return "", errors.Join(err, unix.Unmount(path, unix.MNT_DETACH))
 	}
 	k.log.Info("directory attached", zap.String("volume", s.name), zap.String("directory", s.dir), zap.String("path", s.path))
 	return path, nil
+}
+
+// addDirectory records a directory that has been mounted.
+func (k *Keeper) addDirectory(s *directoryVolume) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.state != active || k.stopping {
+		return connect.NewError(connect.CodeFailedPrecondition, errors.New("the lease was lost meanwhile"))
+	}
+	k.shared[s.name] = s
+	if err := k.writeRunStateLocked(); err != nil { // the next noded would let VMs run without a lease from this volume
+		delete(k.shared, s.name)
+		return fmt.Errorf("attach volume %q: %w", s.name, err)
+	}
+	return nil
 }
 
 // bindDirectory mounts a directory at path, without set-user-ID programs and devices.
@@ -162,6 +181,7 @@ func (k *Keeper) detachDirectory(name string) (found bool, err error) {
 	}
 	k.mu.Lock()
 	delete(k.shared, name)
+	k.saveRunStateLocked()
 	k.mu.Unlock()
 	k.log.Info("directory detached", zap.String("volume", name))
 	return true, nil

@@ -64,8 +64,7 @@ func TestDirectoryIsAttachedAndWatched(t *testing.T) {
 	}
 	_, err = attach("id1")
 	must(t, err)
-	r.leader.set(r.leader.silent, 1, true)
-	wait.For(t, "the node is fenced", func() bool { return a.fetchStatus().State == string(fenced) })
+	r.expel(a)
 	wait.For(t, "it has left its place", gone)
 	if got, err := os.ReadFile(filepath.Join(dir, "x")); err != nil || string(got) != "through its place" {
 		t.Fatalf("the file in the directory = %q, %v; want its original content", got, err)

@@ -144,7 +144,7 @@ func (k *Keeper) attachDisk(ctx context.Context, m *keeperpb.AttachDiskRequest) 
 		return "", fmt.Errorf("attach disk %s: %w", m.Name, err)
 	}
 	k.mu.Lock()
-	ok := k.state == active && !k.stopping && k.conf.NodeEpoch == m.NodeEpoch
+	ok := k.state == active && !k.stopping && !k.groupsStopped && k.conf.NodeEpoch == m.NodeEpoch
 	k.disks[d.name] = d
 	k.mu.Unlock()
 	if !ok {
@@ -175,7 +175,7 @@ func (k *Keeper) openDisk(ctx context.Context, m *keeperpb.AttachDiskRequest, in
 		err = errors.Join(checkContents(ctx, l, m), checkNoForeignKeys(ctx, l, d.key))
 	}
 	if err == nil {
-		guard, err = k.newGuard(ctx, l, m.Lun.Url, d.key, disk.WriteExclusiveRegistrantsOnly)
+		guard, err = k.newGuard(ctx, l, m.Lun.Url, d.key, disk.WriteExclusiveRegistrantsOnly, k.permit)
 	}
 	if err == nil && in != nil {
 		err = guard.Admit(ctx, d.key)

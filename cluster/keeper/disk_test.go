@@ -127,8 +127,7 @@ func TestDiskGoesToTheNextNode(t *testing.T) {
 	release := r.lun.Hold(b.diskNexus())
 	go func() { _ = os.WriteFile(filepath.Join(fb.Mount, "late"), make([]byte, 1<<20), 0o600); unix.Sync() }()
 	wait.For(t, "a write is in progress", func() bool { return r.lun.InFlight() > 0 })
-	r.leader.set(r.leader.silent, 2, true)
-	wait.For(t, "b has lost its lease", func() bool { return b.fetchStatus().State == string(fenced) })
+	r.expel(b)
 	took := make(chan error, 1)
 	go func() {
 		_, err := a.api.AttachDisk(background, connect.NewRequest(r.diskRequest(a, 1)))
@@ -255,7 +254,7 @@ func TestUnsuitableDiskIsRefused(t *testing.T) {
 // TestDiskOutlivesNoded checks that a program writing to a group's disk notices only a stall when noded is
 // killed and replaced.
 func TestDiskOutlivesNoded(t *testing.T) {
-	p := newProcess(t)
+	p := newDaemon(t)
 	p.start()
 	p.configure(p.r, 1)
 	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
@@ -307,7 +306,7 @@ func TestDiskOutlivesNoded(t *testing.T) {
 // TestDiskAfterLongNodedOutage checks that a disk accepts no writes after noded was down for longer than the
 // lease, and that the next noded removes it.
 func TestDiskAfterLongNodedOutage(t *testing.T) {
-	p := newProcess(t)
+	p := newDaemon(t)
 	p.r.leader.lease.Store(3000)
 	p.start()
 	p.configure(p.r, 1)

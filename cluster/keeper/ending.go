@@ -27,6 +27,14 @@ func (a *attached) abort() {
 	a.c.Abort()
 }
 
+// discard ends a volume without sending any command to its LUN.
+func (a *attached) discard() {
+	a.gate.close()
+	_ = a.gate.Close()
+	a.abort()
+	a.removeMount()
+}
+
 // removeMount removes the mount after abort.
 func (a *attached) removeMount() {
 	if err := a.m.Unmount(context.Background(), true); err != nil {

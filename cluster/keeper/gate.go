@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 
+	"quorate/cluster/fence"
 	"quorate/csv/client"
 	"quorate/disk"
 )
@@ -19,11 +19,16 @@ import (
 // fence finds no I/O of this node on the LUN.
 type gate struct {
 	*disk.Guard
-	// latched is called once when the Guard closes permanently, because another node has removed this
-	// node's key.
-	latched func(error)
-	once    sync.Once
-	shut    atomic.Bool
+	// latched is called when the Guard closes because this node's key is gone. That happens once, and again after readmit.
+	latched    func(error)
+	hasLatched atomic.Bool
+	// shut is set, and closed is closed, by close.
+	shut   atomic.Bool
+	closed chan struct{}
+	// permit is that of the Guard, and renewals is signalled when it may have changed. If they are set, writes wait for the permit
+	// instead of failing.
+	permit   func() error
+	renewals *broadcast
 	// uncertain is true if a write was abandoned or lost with its session, so that the target may still
 	// execute it. A successful reset clears the flag.
 	uncertain atomic.Bool
@@ -40,7 +45,7 @@ type gate struct {
 const exclusiveWeight = math.MaxInt64
 
 func newGate(guard *disk.Guard, latched func(error)) *gate {
-	return &gate{Guard: guard, latched: latched, path: client.NewPath(), inside: semaphore.NewWeighted(exclusiveWeight)}
+	return &gate{Guard: guard, latched: latched, closed: make(chan struct{}), path: client.NewPath(), inside: semaphore.NewWeighted(exclusiveWeight)}
 }
 
 // enter lets an I/O pass while the gate is open.
@@ -85,6 +90,39 @@ func (g *gate) WriteAt(ctx context.Context, p []byte, off int64) error {
 
 // write implements WriteAt. failed is the error of a first attempt, or nil.
 func (g *gate) write(ctx context.Context, p []byte, off int64, failed error) error {
+	return g.whenPermitted(ctx, func() error {
+		err := g.writeOnce(ctx, p, off, failed)
+		failed = nil
+		return err
+	})
+}
+
+// whenPermitted runs a command that needs a lease. While there is none it waits, so that neither a VM nor a coordinator sees an error.
+func (g *gate) whenPermitted(ctx context.Context, do func() error) error {
+	if g.permit == nil || disk.PermitWaived(ctx) {
+		return do()
+	}
+	for {
+		for g.permit() != nil {
+			renewed := g.renewals.next()
+			if g.permit() == nil {
+				break
+			}
+			select {
+			case <-renewed:
+			case <-g.closed:
+				return g.check()
+			case <-ctx.Done():
+				return fmt.Errorf("write to %s: %w: %w", g.Info().URL, disk.ErrFenced, fence.ErrNoLease)
+			}
+		}
+		if err := do(); !errors.Is(err, fence.ErrNoLease) {
+			return err
+		}
+	}
+}
+
+func (g *gate) writeOnce(ctx context.Context, p []byte, off int64, failed error) error {
 	var refused error // a refusal by this gate says nothing about the path
 	err := g.retryOnOtherPath(ctx, failed, func() error {
 		if err := g.settle(ctx); err != nil {
@@ -134,6 +172,10 @@ func (g *gate) Start(ctx context.Context, t disk.Transfer, done func(error)) boo
 
 // Flush flushes while the gate is open.
 func (g *gate) Flush(ctx context.Context) error {
+	return g.whenPermitted(ctx, func() error { return g.flushOnce(ctx) })
+}
+
+func (g *gate) flushOnce(ctx context.Context) error {
 	leave, err := g.enter(ctx)
 	if err != nil {
 		return err
@@ -170,8 +212,8 @@ func (g *gate) recordResult(err error) error {
 		g.gone.Store(gone)
 	}
 	if err != nil && errors.Is(err, disk.ErrFenced) && !g.shut.Load() {
-		if why := g.Fenced(); why != nil {
-			g.once.Do(func() { g.latched(why) })
+		if why := g.Fenced(); why != nil && !g.hasLatched.Swap(true) {
+			g.latched(why)
 		}
 	}
 	return err
@@ -229,7 +271,27 @@ func (g *gate) drained() bool {
 }
 
 // close shuts the gate permanently, without waiting.
-func (g *gate) close() { g.shut.Store(true) }
+func (g *gate) close() {
+	if !g.shut.Swap(true) {
+		close(g.closed)
+	}
+}
+
+// readmit registers the key again after latched, while no I/O is in progress.
+func (g *gate) readmit(ctx context.Context, key disk.Key) error {
+	if err := g.inside.Acquire(ctx, exclusiveWeight); err != nil {
+		return err
+	}
+	defer g.inside.Release(exclusiveWeight)
+	if err := g.check(); err != nil {
+		return err
+	}
+	if err := g.Admit(ctx, key); err != nil {
+		return err
+	}
+	g.hasLatched.Store(false)
+	return nil
+}
 
 // lingers reports whether this node's kernel may still send abandoned commands.
 func (g *gate) lingers() bool {

@@ -7,24 +7,68 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	"quorate/cluster/fence/storagelease"
 	"quorate/cluster/keeper/holder"
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/csv/directory"
 	"quorate/csv/handover"
 )
 
 // Hold implements `noded hold`, which keeps the mounts while no noded is running.
 func Hold(ctx context.Context, o Options) error {
-	if o.Kill == nil {
-		o.services = o.findServices()
-		o.Kill = func() int { return killMachines(o.RunDir) }
-	}
+	o = o.withMachines()
 	lapse := func() { killer(func() int { return 0 }, o.services, o.Log)() }
-	return holder.Run(ctx, holder.Options{RunDir: o.RunDir, Clock: o.Clock, Kill: killer(o.Kill, o.services, o.Log), Lapse: lapse, Log: o.Log})
+	files := map[string]directory.Leases{}
+	return holder.Run(ctx, holder.Options{
+		RunDir: o.RunDir, Clock: o.Clock, Kill: o.Kill, Freeze: func() int { return len(o.Freeze()) }, Lapse: lapse, Log: o.Log,
+		Revoked: func(ctx context.Context) bool { return revokedOnADirectory(ctx, o, files) },
+	})
+}
+
+// revokedOnADirectory reports whether a directory volume shows that this node was fenced. files keeps the volumes' files of leases between
+// calls, which limits the calls that hang.
+func revokedOnADirectory(ctx context.Context, o Options, files map[string]directory.Leases) bool {
+	conf, err := loadConfig(o.StateDir)
+	if err != nil || conf == nil || conf.LeaseSlot == 0 {
+		return false
+	}
+	state, _ := loadRunState(o.RunDir, conf.NodeEpoch)
+	return slices.ContainsFunc(state.Directories, func(v savedDirectory) bool {
+		if _, known := files[v.Directory]; !known {
+			files[v.Directory] = directory.NewLeases(v.Directory)
+		}
+		s, _ := storagelease.Read(ctx, files[v.Directory], conf.LeaseSlot, conf.holder())
+		return s.Revoked
+	})
+}
+
+// reportLease tells the holder when the leases end, and learns whether it has frozen the VMs meanwhile.
+func (k *Keeper) reportLease(h *holder.Client) error {
+	k.mu.Lock()
+	lease := holder.Lease{Until: time.Duration(k.until.Load())}
+	if k.state == active {
+		lease.Run = k.runUntilLocked()
+	}
+	k.mu.Unlock()
+	froze, err := h.Lease(lease)
+	if froze || err != nil {
+		k.assumeFrozen()
+	}
+	return err
+}
+
+// assumeFrozen records that another process may have frozen the VMs, so that they are thawed if there is a lease.
+func (k *Keeper) assumeFrozen() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.thawDue = k.state == active
+	k.renewals.signal()
 }
 
 // currentHolder returns the connection to the holder, or nil.
@@ -147,7 +191,7 @@ func (k *Keeper) superviseHolder(ctx context.Context) {
 			k.restartHolder(ctx)
 			continue
 		}
-		if err := h.Lease(time.Duration(k.until.Load())); err != nil {
+		if err := k.reportLease(h); err != nil {
 			k.lostHolder(h, err)
 		}
 	}
@@ -168,7 +212,7 @@ func (k *Keeper) restartHolder(ctx context.Context) {
 // would run the old code until the next boot.
 func (k *Keeper) replaceOutdatedHolder(ctx context.Context) {
 	old := k.currentHolder()
-	if old == nil || !old.Outdated() {
+	if old == nil || !old.Outdated() || k.hasPending() { // only the old holder has the mounts of pending volumes
 		return
 	}
 	k.attaching.Lock() // HandOver must not run between the two holders
@@ -238,7 +282,7 @@ func (k *Keeper) HandOver(ctx context.Context) error {
 		err = errors.New("the holder does not have all mounts")
 	}
 	if err == nil {
-		err = h.Lease(time.Duration(k.until.Load()))
+		err = k.reportLease(h)
 	}
 	if err != nil {
 		done()

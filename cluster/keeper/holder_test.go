@@ -14,7 +14,7 @@ import (
 // TestHolderHangs checks that a hung holder is killed and replaced before it can wake up and assume that
 // noded is gone. The VMs keep running, and the new holder is fully functional.
 func TestHolderHangs(t *testing.T) {
-	p := newProcess(t)
+	p := newDaemon(t)
 	p.start()
 	p.configure(p.r, 1)
 	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
@@ -34,10 +34,10 @@ func TestHolderHangs(t *testing.T) {
 			return false
 		}
 		defer h.Close()
-		names, until, err := h.List()
-		return err == nil && len(names) == 1 && until > 0
+		names, lease, err := h.List()
+		return err == nil && len(names) == 1 && lease.Until > 0
 	})
-	_ = syscall.Kill(hung, syscall.SIGCONT) // if the old holder still existed, it would kill the VMs
+	_ = syscall.Kill(hung, syscall.SIGCONT) // if the old holder still existed, it would freeze the VMs
 	got, err := os.ReadFile(filepath.Join(path, "x"))
 	if err != nil || string(got) != "survives" {
 		t.Fatalf("ReadFile after the holder was replaced = %q, %v, want \"survives\"", got, err)
@@ -54,7 +54,7 @@ func TestHolderHangs(t *testing.T) {
 
 // holderPID returns the PID of the process listening on the holder's socket, even if it hangs, or 0 if there
 // is none.
-func (p *process) holderPID() int {
+func (p *daemon) holderPID() int {
 	p.r.t.Helper()
 	h, err := holder.Dial(p.run())
 	if err != nil {
@@ -67,7 +67,7 @@ func (p *process) holderPID() int {
 // TestHolderIsReplacedAfterAnUpgrade checks that the holder is replaced when a package has replaced its
 // program, and that the new holder can hand the mounts to the next noded.
 func TestHolderIsReplacedAfterAnUpgrade(t *testing.T) {
-	p := newProcess(t)
+	p := newDaemon(t)
 	program, err := os.ReadFile(p.self)
 	must(t, err)
 	must(t, os.Remove(p.bin))
@@ -89,9 +89,9 @@ func TestHolderIsReplacedAfterAnUpgrade(t *testing.T) {
 			return false
 		}
 		defer h.Close()
-		names, until, err := h.List()
+		names, lease, err := h.List()
 		_, gone := os.Readlink(fmt.Sprintf("/proc/%d/exe", previous))
-		return err == nil && h.PID() != previous && len(names) == 1 && until > 0 && gone != nil
+		return err == nil && h.PID() != previous && len(names) == 1 && lease.Until > 0 && gone != nil
 	})
 	successor := p.holderPID()
 

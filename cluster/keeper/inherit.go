@@ -5,9 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"go.uber.org/zap"
@@ -41,6 +44,8 @@ type inherited struct {
 	attach keeperpb.AttachRequest
 	mount  holder.Mount
 	open   *handover.File
+	// run is until when the previous noded had permitted the VMs to run.
+	run time.Duration
 }
 
 // Timeouts for waiting for the holder, and for each reset that ends the previous noded's writes.
@@ -87,14 +92,12 @@ func (k *Keeper) inherit(ctx context.Context, conf *config) bool {
 	if k.holder == nil {
 		return false
 	}
-	names, until, err := k.holder.List()
-	if err != nil || len(names) == 0 && until <= k.o.Clock() {
+	names, lease, err := k.holder.List()
+	if err != nil || len(names) == 0 && (lease.Until == 0 || lease.Until <= k.o.Clock() && k.o.Machines() == 0) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, until-k.o.Clock())
-	defer cancel()
 	began := k.o.Clock()
-	if err = k.takeOver(ctx, conf, names, until); err == nil {
+	if err = k.takeOver(ctx, conf, names, lease); err == nil {
 		k.log.Info("continuing where the previous noded stopped; the VMs keep running", zap.Strings("volumes", names),
 			zap.Duration("took", k.o.Clock()-began))
 		return true
@@ -104,13 +107,12 @@ func (k *Keeper) inherit(ctx context.Context, conf *config) bool {
 	k.mu.Lock()
 	volumes := k.volumes
 	k.volumes, k.state = map[string]*attached{}, unjoined
-	k.until.Store(0)
+	clear(k.shared)
+	clear(k.pending)
+	k.forgetLeasesLocked()
 	k.mu.Unlock()
 	for _, a := range volumes {
-		a.gate.close()
-		_ = a.gate.Close()
-		a.abort()
-		a.removeMount()
+		a.discard()
 	}
 	<-k.dropDisks("not continuing with the state of the previous noded")
 	for _, name := range names {
@@ -120,49 +122,173 @@ func (k *Keeper) inherit(ctx context.Context, conf *config) bool {
 	return false
 }
 
-// takeOver adopts all volumes and disks of the previous noded, and fails if any of them cannot be adopted.
-func (k *Keeper) takeOver(ctx context.Context, conf *config, names []string, until time.Duration) error {
-	switch {
-	case conf == nil || conf.NodeEpoch <= conf.FencedEpoch:
-		return errors.New("the node's epoch is over")
-	case until <= k.o.Clock():
-		return errors.New("the lease has expired")
+// takeOver adopts the volumes and disks of the previous noded. A volume that cannot be opened while the lease lasts becomes pending. It fails
+// if the VMs must not continue.
+func (k *Keeper) takeOver(ctx context.Context, conf *config, names []string, lease holder.Lease) error {
+	if conf == nil || conf.NodeEpoch <= conf.FencedEpoch || lease.Until == 0 {
+		return errEpochOver
+	}
+	saved, err := loadRunState(k.o.RunDir, conf.NodeEpoch)
+	if err != nil {
+		return err
 	}
 	k.mu.Lock()
-	k.lease.Inherit(until, conf.lease())
-	k.until.Store(int64(until))
+	k.lease.Inherit(lease.Until, conf.lease())
+	k.until.Store(int64(lease.Until))
 	k.state, k.reason = active, ""
+	k.inheritedRun, k.groupsStopped, k.thawDue = lease.Run, saved.GroupsStopped, true
+	for _, v := range saved.Directories {
+		s := newDirectoryVolume(v)
+		s.seen = k.o.Clock()
+		s.lease.until.Store(int64(lease.Run))
+		k.shared[v.Name] = s
+	}
 	k.mu.Unlock()
+	// Afterwards the lease must be renewed, which begins only when this function has returned.
+	ctx, cancel := context.WithTimeout(ctx, max(lease.Until, lease.Run)-k.o.Clock())
+	defer cancel()
 	for _, name := range names {
 		if disk, is := strings.CutPrefix(name, heldDisk); is {
-			if err := k.takeDisk(ctx, conf, disk); err != nil {
-				return fmt.Errorf("disk %s: %w", disk, err)
-			}
-			continue
-		}
-		a, err := k.takeOne(ctx, conf, name)
-		if err != nil {
+			k.adoptDisk(ctx, conf, disk)
+		} else if err := k.adoptVolume(ctx, conf, name); errors.Is(err, errEpochOver) {
 			return fmt.Errorf("volume %q: %w", name, err)
-		}
-		k.mu.Lock()
-		k.volumes[name] = a
-		k.mu.Unlock()
-	}
-	for _, a := range k.volumes {
-		if err := a.m.Resend(); err != nil {
-			return fmt.Errorf("volume %q: %w", a.name, err)
-		}
-	}
-	for _, d := range k.disks {
-		if err := d.m.Resend(); err != nil {
-			return fmt.Errorf("disk %s: %w", d.name, err)
+		} else if err != nil {
+			k.log.Warn("the requests of VMs wait until a volume can be opened again", zap.String("volume", name), zap.Error(err))
 		}
 	}
 	return nil
 }
 
-func (k *Keeper) takeOne(ctx context.Context, conf *config, name string) (*attached, error) {
-	m, err := k.holder.Get(name)
+// adoptDisk adopts the disk of a group, or else gives it up. The group then fails, which costs no VM.
+func (k *Keeper) adoptDisk(ctx context.Context, conf *config, name string) {
+	err := k.takeDisk(ctx, conf, name)
+	if err == nil {
+		d := k.groupDisk(name)
+		if err = d.m.Resend(); err != nil {
+			d.fail(err)
+		}
+		return
+	}
+	k.log.Error("cannot take over the disk of a group: the groups are stopped", zap.String("disk", name), zap.Error(err))
+	_ = k.holder.Drop(heldDisk + name)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.stopGroupsLocked()
+}
+
+// adoptVolume makes one attempt to adopt a volume, which is pending afterwards if that has failed. The error is errEpochOver if
+// no later attempt can succeed.
+func (k *Keeper) adoptVolume(ctx context.Context, conf *config, name string) error {
+	in, err := k.inheritedVolume(conf, name)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errEpochOver, err)
+	}
+	k.mu.Lock()
+	if k.state == active {
+		k.pending[name], in.run = k.newAttached(&in.attach).path, k.inheritedRun
+	}
+	k.mu.Unlock()
+	a, err := k.open(ctx, &in.attach, in)
+	if err != nil {
+		return errors.Join(err, in.mount.Dev.Close(), in.open.Close())
+	}
+	k.mu.Lock()
+	_, wanted := k.pending[name]
+	if wanted = wanted && k.state == active; wanted {
+		k.volumes[name] = a
+		delete(k.pending, name)
+		delete(k.unclean, name)
+	}
+	k.mu.Unlock()
+	if !wanted {
+		a.discard()
+		return errEpochOver
+	}
+	if err := a.m.Resend(); err != nil {
+		return fmt.Errorf("%w: %w", errEpochOver, err)
+	}
+	return nil
+}
+
+// adoptPending retries the pending volumes until none is left.
+func (k *Keeper) adoptPending(ctx context.Context) {
+	k.mu.Lock()
+	names, conf := slices.Collect(maps.Keys(k.pending)), k.conf
+	k.mu.Unlock()
+	_ = eachOf(names, func(name string) error {
+		for k.isPending(name) && ctx.Err() == nil {
+			if err := k.retryPending(ctx, conf, name); errors.Is(err, errEpochOver) {
+				k.loseEpoch(conf.NodeEpoch, fmt.Sprintf("volume %q: %v", name, err))
+			} else if err != nil {
+				time.Sleep(retryPause)
+			}
+		}
+		return nil
+	})
+	if len(names) > 0 {
+		k.replaceOutdatedHolder(ctx)
+	}
+}
+
+func (k *Keeper) retryPending(ctx context.Context, conf *config, name string) error {
+	ctx, done, err := k.lockVolume(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer done()
+	if !k.isPending(name) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeLimit)
+	defer cancel()
+	return k.adoptVolume(ctx, conf, name)
+}
+
+func (k *Keeper) isPending(name string) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	_, is := k.pending[name]
+	return is
+}
+
+func (k *Keeper) hasPending() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return len(k.pending) > 0
+}
+
+// dropPending gives up all pending volumes, after the VMs were killed.
+func (k *Keeper) dropPending() {
+	k.mu.Lock()
+	names := slices.Collect(maps.Keys(k.pending))
+	k.mu.Unlock()
+	for _, name := range names {
+		k.dropPendingVolume(name)
+	}
+}
+
+// dropPendingVolume fails the requests that wait for a pending volume, and removes its mount. The volume stays unclean.
+func (k *Keeper) dropPendingVolume(name string) {
+	k.mu.Lock()
+	path, h := k.pending[name], k.holder
+	delete(k.pending, name)
+	k.mu.Unlock()
+	if h != nil {
+		_ = h.Drop(name) // a holder that has exited has closed the mount too
+	}
+	_ = os.Remove(k.openFile(name))
+	if err := syscall.Unmount(path, syscall.MNT_DETACH|syscall.MNT_FORCE); err != nil {
+		k.log.Warn("an old mount could not be removed", zap.String("path", path), zap.Error(err))
+	}
+}
+
+// inheritedVolume returns the state of a volume that the holder and the run directory have.
+func (k *Keeper) inheritedVolume(conf *config, name string) (*inherited, error) {
+	h := k.currentHolder()
+	if h == nil {
+		return nil, errors.New("the holder process has exited")
+	}
+	m, err := h.Get(name)
 	if err != nil {
 		return nil, err
 	}
@@ -181,11 +307,38 @@ func (k *Keeper) takeOne(ctx context.Context, conf *config, name string) (*attac
 		return nil, errors.Join(err, m.Dev.Close())
 	}
 	in.hand.Turn++
-	a, err := k.open(ctx, &in.attach, in)
-	if err != nil {
-		return nil, errors.Join(err, m.Dev.Close(), in.open.Close())
+	return in, nil
+}
+
+// settleInherited ensures that the VMs may continue on a LUN that the previous noded used, and that its writes have ended. It returns the
+// context in which the key is registered: without a lease, an intact ticket permits that, so that the volume can give one again.
+func (k *Keeper) settleInherited(ctx context.Context, lun disk.LUN, a *attached) (context.Context, error) {
+	_, conf := k.storageLeases()
+	if conf == nil {
+		return nil, errEpochOver
 	}
-	return a, nil
+	if conf.LeaseSlot != 0 {
+		if err := checkNotFenced(ctx, lun, conf); err != nil {
+			return nil, err
+		}
+	}
+	if err := k.permitOn(a.lease)(); err != nil {
+		// The kernel may still have writes of the previous process, which a registration would let through.
+		if conf.LeaseSlot == 0 || !overISCSI(a.lun.Url) {
+			return nil, err
+		}
+		ctx = disk.WaivePermit(ctx)
+	}
+	err := settlePreviousWrites(ctx, lun, a.key)
+	switch {
+	case !errors.Is(err, disk.ErrFenced):
+		return ctx, err
+	case conf.LeaseSlot == 0:
+		return nil, fmt.Errorf("%w: %w", errEpochOver, err)
+	case k.permit() != nil: // as in registerAgain
+		return nil, err
+	}
+	return ctx, resetUnit(ctx, lun)
 }
 
 // settlePreviousWrites ensures that this node is not fenced and that the previous process's writes have
@@ -202,6 +355,11 @@ func settlePreviousWrites(ctx context.Context, lun disk.LUN, key disk.Key) error
 	if !r.Has(key) {
 		return fmt.Errorf("this node's registration key %s is not on the LUN: %w", key, disk.ErrFenced)
 	}
+	return resetUnit(ctx, lun)
+}
+
+// resetUnit resets a LUN until the target responds.
+func resetUnit(ctx context.Context, lun disk.LUN) error {
 	for {
 		one, cancel := context.WithTimeout(ctx, resetTimeout) // if a target gets two resets at once, it may never respond to one of them
 		err := lun.ResetUnit(one)

@@ -30,8 +30,8 @@ type state string
 const (
 	unjoined state = "unjoined" // no identity, or never configured
 	waiting  state = "waiting"  // no lease yet for this epoch
-	active   state = "active"
-	fenced   state = "fenced"   // the lease was lost
+	active   state = "active"   // the node has had a lease in this epoch; see lapse
+	fenced   state = "fenced"   // another node has fenced this one
 	released state = "released" // the lease was given back
 )
 
@@ -63,8 +63,12 @@ type Keeper struct {
 	// diskLocks serializes attaching and detaching each group disk, by name.
 	diskLocks namedLocks
 
-	// until is when the lease ends, on o.Clock. Writes are checked against it.
+	// until is when the lease from the leader ends, on o.Clock. Writes are checked against it.
 	until atomic.Int64
+	// renewals is signalled when that lease or one from a volume was renewed.
+	renewals broadcast
+	// noCarrier is storagelease.Facts.NoCarrier.
+	noCarrier atomic.Bool
 	// largeVolumes is conf.LargeVolumes, for coordinators, which must not wait for mu.
 	largeVolumes atomic.Bool
 
@@ -99,24 +103,31 @@ type Keeper struct {
 	stopping     bool
 	// diskFault is why the state directory cannot be written, or empty.
 	diskFault string
+
+	lapse lapse
+	// frozenAt is since when the VMs may be frozen, or 0. frozen are their names.
+	frozenAt time.Duration
+	frozen   []string
+	// thawDue is true if the holder or the previous noded may have frozen the VMs.
+	thawDue bool
+	// groupsStopped is true from a lapse until ResumeGroups. stoppingGroups counts the calls of stopGroups in progress.
+	groupsStopped  bool
+	stoppingGroups int
+	// inheritedRun is until when the previous noded had permitted the VMs to run.
+	inheritedRun time.Duration
+	// pending are the volumes of the previous noded that cannot be opened yet, each with its path. The holder keeps their mounts.
+	pending map[string]string
 }
 
 // New returns a keeper that is not started yet.
 func New(o Options) (*Keeper, error) {
-	if o.Kill == nil {
-		o.services, o.leftovers = o.findServices(), leftovers()
-		o.Kill = func() int { return killMachines(o.RunDir) }
-	}
-	if o.Machines == nil {
-		o.Machines = func() int { return signalMachines(o.RunDir, 0) }
-	}
+	o = o.withMachines()
 	if o.disks == nil {
 		o.disks = func() []string { return append(filesystem.Mounted(o.StorageDir), filesystem.Mounted(o.disksDir())...) }
 	}
 	if o.OpenWatchdog == nil {
 		o.OpenWatchdog = openWatchdog
 	}
-	o.Kill = killer(o.Kill, o.services, o.Log)
 	if o.OpenLUN == nil {
 		o.portals = iscsi.NewBook(o.StateDir)
 		o.OpenLUN = o.openLUN
@@ -133,7 +144,7 @@ func New(o Options) (*Keeper, error) {
 		o: o, log: o.Log, state: unjoined, reason: "this node is not in a cluster",
 		peers: map[net.Conn]*x509.Certificate{}, held: map[netip.Addr]*heldAddress{}, taken: map[removalKey]*removalReport{},
 		volumes: map[string]*attached{}, shared: map[string]*directoryVolume{}, disks: map[string]*groupDisk{}, unclean: map[string]*attached{},
-		changed: make(chan struct{}),
+		changed: make(chan struct{}), pending: map[string]string{},
 		renewed: make(chan struct{}, 1), diskLocks: namedLocks{taken: map[string]chan struct{}{}},
 	}, nil
 }
@@ -182,6 +193,9 @@ func (k *Keeper) Start(ctx context.Context) error {
 	k.work.Go(func() { k.join(run) })
 	k.work.Go(func() { k.renew(run) })
 	k.work.Go(func() { k.watchLease(run) })
+	k.work.Go(func() { k.tendStorageLeases(run) })
+	k.work.Go(func() { k.watchCarrier(run) })
+	k.work.Go(func() { k.adoptPending(run) })
 	k.work.Go(func() { k.guardAddresses(run) })
 	k.work.Go(func() { k.boundLogs(run) })
 	k.work.Go(func() { k.probe(run) })
@@ -203,7 +217,7 @@ func (k *Keeper) recoverState(ctx context.Context, conf *config) error {
 			k.log.Warn("killed VMs and services, because their volumes and lease ended with the previous noded", zap.Int("processes", n))
 		}
 	}
-	err := k.inheritAddresses(goesOn)
+	err := k.inheritAddresses(goesOn && !k.groupsAreStopped())
 	if !goesOn {
 		k.endFilesystems(endTimeout)
 	}
@@ -249,7 +263,7 @@ func (k *Keeper) Stop(ctx context.Context) error {
 	}
 	k.mu.Lock()
 	if k.holder != nil {
-		_ = k.holder.Lease(0)
+		_, _ = k.holder.Lease(holder.Lease{})
 		_ = k.holder.Close()
 	}
 	if k.tcp != nil {
@@ -318,13 +332,19 @@ func (k *Keeper) endEpochLocked() config {
 	c := *k.conf
 	c.FencedEpoch = max(c.FencedEpoch, c.NodeEpoch)
 	k.conf = &c
-	k.lease.Revoke()
-	k.until.Store(0)
-	k.notifyHolder()
+	k.forgetLeasesLocked()
 	return c
 }
 
-// permit is called before each write to a volume.
+// forgetLeasesLocked discards the leases of an epoch that is over, and the state of its lapses.
+func (k *Keeper) forgetLeasesLocked() {
+	k.lease.Revoke()
+	k.until.Store(0)
+	k.lapse, k.frozenAt, k.frozen, k.groupsStopped, k.inheritedRun = lapse{}, 0, nil, false, 0
+	k.leaseChanged()
+}
+
+// permit returns an error unless the lease from the leader is valid.
 func (k *Keeper) permit() error {
 	if int64(k.o.Clock()) >= k.until.Load() {
 		return fence.ErrNoLease

@@ -63,8 +63,7 @@ func TestTwoNodes(t *testing.T) {
 	wait.For(t, "the pause is counted", func() bool { return a.fetchStatus().Volumes[0].Pauses.GetLongestMs() > 0 })
 
 	// Node 2 is cut off. Its writer blocks without an error until it is killed.
-	r.leader.set(r.leader.silent, 2, true)
-	wait.For(t, "node 2 fenced", func() bool { return b.fetchStatus().State == string(fenced) })
+	r.expel(b)
 	_, err = a.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x102, VictimNode: 2}))
 	must(t, err)
 	r.coordinate(a, 4, 2)
@@ -86,8 +85,8 @@ func TestTwoNodes(t *testing.T) {
 	reads(t, filepath.Join(pb, "z"), "goes on")
 }
 
-// TestLeaseLost checks that no write reaches the LUN after the lease has expired, and that the VMs are killed
-// before any pending request fails.
+// TestLeaseLost checks that no write reaches the LUN after the lease has expired, and that the VMs of a node that is then fenced are
+// killed before any pending request fails.
 func TestLeaseLost(t *testing.T) {
 	r := newRig(t)
 	a := r.start(1, 1)
@@ -130,6 +129,8 @@ func TestLeaseLost(t *testing.T) {
 	})
 	go func() { _, err := f.WriteAt([]byte("pending"), 4096); answered <- err }()
 	r.leader.set(r.leader.refused, 1, true)
+	wait.For(t, "the VMs are frozen", a.isFrozen.Load)
+	go a.loseEpoch(1, "the test has fenced it")
 	<-killed
 	if err := <-answered; !errors.Is(err, syscall.EIO) {
 		t.Errorf("the pending write: %v, want EIO", err)
@@ -205,8 +206,7 @@ func TestUncleanRelease(t *testing.T) {
 		return nil
 	})
 	go func() { _, _ = f.WriteAt([]byte("pending"), 4096) }()
-	r.leader.set(r.leader.silent, 1, true)
-	wait.For(t, "fenced", func() bool { return a.fetchStatus().State == string(fenced) })
+	r.expel(a)
 	if _, err := a.api.Release(background, connect.NewRequest(&keeperpb.ReleaseRequest{})); err == nil {
 		t.Fatal("Release succeeded while a write was in progress")
 	}

@@ -130,8 +130,7 @@ func TestDiskInside(t *testing.T) {
 		}
 		wrote <- err
 	}()
-	r.leader.set(r.leader.silent, 1, true)
-	wait.For(t, "a has lost its lease", func() bool { return a.fetchStatus().State == string(fenced) })
+	r.expel(a)
 	fb := r.takeDisk(b, 1)
 	r.has(fb, "x", "from a")
 	r.put(fb, "y", "from b")

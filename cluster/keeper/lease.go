@@ -154,17 +154,23 @@ func (k *Keeper) handleGrant(conf config, addr string, sent time.Duration, r *ke
 		// The lease must not be longer than granted: the other nodes rely on that.
 		duration = most
 	}
-	until, err := k.lease.Granted(sent, time.Duration(r.AgeMs)*time.Millisecond, duration)
+	next := k.lease
+	until, err := next.Granted(sent, time.Duration(r.AgeMs)*time.Millisecond, duration)
 	now := k.o.Clock()
 	if err != nil || until <= now {
 		k.refusal = addr + ": the response came too late"
 		return false
 	}
-	if k.state == active && k.until.Load() <= int64(now) {
-		return false // the lease has expired; watchLease handles that
+	if k.state == active && k.until.Load() <= int64(now) && !k.lapse.lasts() {
+		return false // the groups must be stopped first, which watchLease does
 	}
+	if k.lapse.lasts() {
+		k.lapse.ended = now
+		k.log.Info("the leader renews the lease again", zap.Duration("after", now-k.lapse.began), zap.String("leader", addr))
+	}
+	k.lease = next
 	k.until.Store(int64(until))
-	k.notifyHolder()
+	k.leaseChanged()
 	if k.leader = r.LeaderAddrs; len(k.leader) == 0 {
 		k.leader = []string{addr}
 	}
@@ -178,38 +184,7 @@ func (k *Keeper) handleGrant(conf config, addr string, sent time.Duration, r *ke
 	return true
 }
 
-// watchLease sleeps until the lease expires, and then fences the node.
-func (k *Keeper) watchLease(ctx context.Context) {
-	for {
-		k.mu.Lock()
-		changed, on := k.changed, k.state == active
-		k.mu.Unlock()
-		if !on {
-			select {
-			case <-ctx.Done():
-				return
-			case <-changed:
-			}
-			continue
-		}
-		left := time.Duration(k.until.Load()) - k.o.Clock()
-		if left <= 0 {
-			k.mu.Lock()
-			why := "the lease expired; last response: " + k.refusal
-			k.mu.Unlock()
-			k.loseLease(why)
-			continue
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-		case <-time.After(left):
-		}
-	}
-}
-
-// needLease returns an error if volumes may not be used now.
+// needLease returns an error unless the node has the lease from the leader, without which nothing new may begin.
 func (k *Keeper) needLease() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -36,7 +36,7 @@ func TestLeaseIsCappedByConfiguration(t *testing.T) {
 }
 
 // TestLeaseIsRenewedWhileANetworkIsCut checks that the lease stays valid while one of the leader's addresses
-// drops all requests. A lost lease cannot be regained.
+// drops all requests.
 func TestLeaseIsRenewedWhileANetworkIsCut(t *testing.T) {
 	r := newRig(t)
 	cut, err := net.Listen("tcp", "127.0.0.1:0") // accepts, and never responds
@@ -52,8 +52,8 @@ func TestLeaseIsRenewedWhileANetworkIsCut(t *testing.T) {
 	const leases = 4
 	enough := asked() + leases*leaseMs/heartbeatMs
 	wait.For(t, "it has asked for some leases long", func() bool { return asked() >= enough })
-	if st := n.fetchStatus(); st.State != string(active) {
-		t.Fatalf("status with one network cut = %v, want active", st)
+	if st := n.fetchStatus(); st.State != string(active) || st.Lapse != nil {
+		t.Fatalf("status with one network cut = %v, want active and no lapse", st)
 	}
 }
 
@@ -69,7 +69,8 @@ func TestNextEpochWaitsForTheMountsOfTheLast(t *testing.T) {
 	killing, goOn := make(chan struct{}), make(chan struct{})
 	var once sync.Once
 	n.kills = func() { once.Do(func() { close(killing); <-goOn }) }
-	r.leader.set(r.leader.silent, 1, true)
+	r.lapse(n)
+	go n.loseEpoch(1, "the test has fenced it")
 	<-killing
 	r.leader.set(r.leader.silent, 1, false)
 	r.leader.lease.Store(60_000)

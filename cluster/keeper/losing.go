@@ -6,11 +6,13 @@ import (
 	"go.uber.org/zap"
 )
 
-// loseLease runs when the lease has expired or another node has removed this node's key. The order of its
-// steps matters: see the package documentation.
-func (k *Keeper) loseLease(why string) {
+// loseEpoch runs when a volume shows that this node was fenced in an epoch. The order of its steps matters: see the package
+// documentation.
+func (k *Keeper) loseEpoch(epoch uint64, why string) {
 	k.leaseLossMu.Lock()
-	k.stopAll(why)
+	if k.ownEpoch() == epoch {
+		k.stopAll(why)
+	}
 	k.leaseLossMu.Unlock()
 	k.clearLostMounts()
 }
@@ -31,7 +33,7 @@ func (k *Keeper) clearLostMounts() {
 	}
 }
 
-// stopAll is loseLease without the last step, the removal of the mounts. The caller holds leaseLossMu.
+// stopAll is loseEpoch without the last step, the removal of the mounts. The caller holds leaseLossMu.
 func (k *Keeper) stopAll(why string) {
 	k.mu.Lock()
 	if k.state != active {
@@ -52,17 +54,11 @@ func (k *Keeper) stopAll(why string) {
 	k.changedLocked()
 	k.mu.Unlock()
 	n := k.o.Kill()
-	k.interfaceMu.Lock()
-	err := k.dropAddresses()
-	k.interfaceMu.Unlock()
-	if err != nil {
-		k.log.Error("an address of the cluster could not be removed", zap.Error(err))
-	}
 	k.log.Error("fenced: all I/O is stopped and the VMs are killed", zap.String("reason", why),
 		zap.Uint64("epoch", epoch), zap.Int("machines", n), zap.Int("volumes", len(volumes)))
-	k.endFilesystems(0) // the next steps unblock their I/O
+	k.endGroups(why)
 	k.dropDirectories()
-	k.dropDisks(why)
+	k.dropPending()
 	k.endAll(volumes)
 	k.o.Kill() // catches a VM that was being started meanwhile
 	if err := k.updateConfig(func(*config) {}); err != nil {

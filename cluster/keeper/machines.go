@@ -4,12 +4,13 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
-	"sync/atomic"
 	"syscall"
 	"time"
 
 	"quorate/resources/vm"
+	"quorate/resources/vm/process"
 )
 
 // scanTimeout limits the search for processes that an older version may have started.
@@ -24,47 +25,68 @@ func killMachines(runDir string) int { return signalMachines(runDir, syscall.SIG
 
 // signalMachines is killMachines for any signal; 0 only counts the processes.
 func signalMachines(runDir string, sig syscall.Signal) int {
+	return len(eachMachine(runDir, func(pid int) bool { return syscall.Kill(pid, sig) == nil }))
+}
+
+// freezeMachines stops every process of this node's VMs, and returns the names of the VMs. It does not depend on QEMU, whose own
+// pause waits for the requests that are pending.
+func freezeMachines(runDir string) []string {
+	names := eachMachine(runDir, func(pid int) bool { return process.Freeze(pid) == nil })
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// unfrozenMachines returns the number of the VMs' processes that can still execute.
+func unfrozenMachines(runDir string) int {
+	return len(eachMachine(runDir, func(pid int) bool { return !process.IsFrozen(pid) }))
+}
+
+// eachMachine calls a function for each process of this node's VMs. It returns the VM of each process for which that returned true.
+func eachMachine(runDir string, do func(pid int) bool) (names []string) {
 	machines := filepath.Join(runDir, "machines")
-	owned := vm.Owned(machines)
+	owner := vm.Owner(machines)
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
-		return 0
+		return nil
 	}
-	var killed atomic.Int32
 	for _, e := range entries {
 		pid, err := strconv.Atoi(e.Name())
 		if err != nil || pid == os.Getpid() {
 			continue
 		}
-		if owned(pid) && syscall.Kill(pid, sig) == nil {
-			killed.Add(1)
+		if name := owner(pid); name != "" && do(pid) {
+			names = append(names, name)
 		}
 	}
 	// Only these processes have their command lines read. Reading that of an arbitrary process could block,
 	// if it is in execve and closes a file on an unserved mount.
 	old := vm.OfRoot(machines)
-	looked := make(chan struct{}, len(old))
+	looked := make(chan string, len(old))
 	for pid, folder := range old {
 		go func() {
-			if signalIfNames(pid, folder, sig) {
-				killed.Add(1)
+			name := ""
+			if namesFileIn(pid, folder) && do(pid) {
+				name = filepath.Base(folder)
 			}
-			looked <- struct{}{}
+			looked <- name
 		}()
 	}
 	limit := time.After(scanTimeout)
 	for range old {
 		select {
-		case <-looked:
+		case name := <-looked:
+			if name != "" {
+				names = append(names, name)
+			}
 		case <-limit:
-			return int(killed.Load())
+			return names
 		}
 	}
-	return int(killed.Load())
+	return names
 }
 
-// signalIfNames sends a signal to a process if its command line names a file in folder.
-func signalIfNames(pid int, folder string, sig syscall.Signal) bool {
+// namesFileIn reports whether the command line of a process names a file in folder.
+func namesFileIn(pid int, folder string) bool {
 	line, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "cmdline"))
-	return err == nil && bytes.Contains(line, []byte(folder+"/")) && syscall.Kill(pid, sig) == nil
+	return err == nil && bytes.Contains(line, []byte(folder+"/"))
 }

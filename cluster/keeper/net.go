@@ -242,7 +242,7 @@ func (k *Keeper) unmountStaleLocked() {
 		a := k.volumes[name]
 		switch filepath.Dir(path) {
 		case filepath.Clean(k.o.StorageDir):
-			if a != nil && a.path == path {
+			if s := k.shared[name]; a != nil && a.path == path || s != nil && s.path == path || k.pending[name] == path {
 				continue
 			}
 		case k.o.disksDir():

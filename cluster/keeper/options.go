@@ -44,6 +44,11 @@ type Options struct {
 	// Machines counts the node's VMs that have a process. If nil, it counts the processes that the default
 	// Kill would kill.
 	Machines func() int
+	// Freeze stops the node's VMs and returns their names, Thaw lets them continue, and Unfrozen counts the processes that Freeze has not
+	// stopped. Each that is nil acts on the processes that the default Kill would kill.
+	Freeze   func() []string
+	Thaw     func()
+	Unfrozen func() int
 	// Watchdog is the device that resets the node if noded hangs or cannot stop workloads after losing the
 	// lease; empty for none. OpenWatchdog opens it; if nil, a kernel watchdog is opened.
 	Watchdog     string
@@ -60,6 +65,28 @@ type Options struct {
 	leftovers []func(context.Context) error
 	// disks lists the mount points of group disks. If nil, the mounts of images that noded serves are listed.
 	disks func() []string
+}
+
+// withMachines returns the options with the defaults of the functions that act on VMs and services.
+func (o Options) withMachines() Options {
+	if o.Kill == nil {
+		o.services, o.leftovers = o.findServices(), leftovers()
+		o.Kill = func() int { return killMachines(o.RunDir) }
+	}
+	o.Kill = killer(o.Kill, o.services, o.Log)
+	if o.Machines == nil {
+		o.Machines = func() int { return signalMachines(o.RunDir, 0) }
+	}
+	if o.Freeze == nil {
+		o.Freeze = func() []string { return freezeMachines(o.RunDir) }
+	}
+	if o.Thaw == nil {
+		o.Thaw = func() { signalMachines(o.RunDir, unix.SIGCONT) }
+	}
+	if o.Unfrozen == nil {
+		o.Unfrozen = func() int { return unfrozenMachines(o.RunDir) }
+	}
+	return o
 }
 
 // DefaultOptions are the options of an installed node.

@@ -2,25 +2,31 @@ package keeper
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster/fence/storagelease"
 	"quorate/cluster/keeper/holder"
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 	"quorate/csv/directory"
+	"quorate/disk"
 	"quorate/internal/testkit/wait"
+	"quorate/resources/vm/process"
 )
 
-// process is the real noded of node 1, run as a separate process.
-type process struct {
+// daemon is the real noded of node 1, run as a separate process.
+type daemon struct {
 	*testNode
 	r    *rig
 	bin  string
@@ -29,14 +35,14 @@ type process struct {
 	cmd  *exec.Cmd
 }
 
-func newProcess(t *testing.T) *process {
+func newDaemon(t *testing.T) *daemon {
 	t.Helper()
 	r := newRig(t)
 	r.identity(1)
 	r.leader.lease.Store(8000) // a busy test host may start noded slowly
 	self, err := os.Executable()
 	must(t, err)
-	p := &process{r: r, bin: filepath.Join(r.base, "noded"), dir: filepath.Join(r.base, "1"), self: self}
+	p := &daemon{r: r, bin: filepath.Join(r.base, "noded"), dir: filepath.Join(r.base, "1"), self: self}
 	r.url = "file://" + filepath.Join(r.base, "lun")
 	p.upgrade()
 	p.testNode = &testNode{id: 1, api: keeperpbconnect.NewKeeperServiceClient(
@@ -45,16 +51,16 @@ func newProcess(t *testing.T) *process {
 	return p
 }
 
-func (p *process) run() string { return filepath.Join(p.dir, "run") }
+func (p *daemon) run() string { return filepath.Join(p.dir, "run") }
 
 // upgrade replaces the program file.
-func (p *process) upgrade() {
+func (p *daemon) upgrade() {
 	p.r.t.Helper()
 	must(p.r.t, os.Symlink(p.self, p.bin+".new"))
 	must(p.r.t, os.Rename(p.bin+".new", p.bin))
 }
 
-func (p *process) start() {
+func (p *daemon) start() {
 	p.r.t.Helper()
 	p.cmd = exec.Command(p.bin)
 	p.cmd.Env = append(os.Environ(), asNoded+"="+p.dir)
@@ -63,18 +69,18 @@ func (p *process) start() {
 	p.answers()
 }
 
-func (p *process) answers() {
+func (p *daemon) answers() {
 	p.r.t.Helper()
 	wait.For(p.r.t, "noded answers", func() bool { return p.fetchStatus().State != "" })
 }
 
-func (p *process) kill() {
+func (p *daemon) kill() {
 	p.r.t.Helper()
 	must(p.r.t, p.cmd.Process.Kill())
 	_ = p.cmd.Wait()
 }
 
-func (p *process) end() {
+func (p *daemon) end() {
 	_ = p.cmd.Process.Kill()
 	_ = p.cmd.Wait()
 	if h, err := holder.Dial(p.run()); err == nil {
@@ -83,13 +89,13 @@ func (p *process) end() {
 				_ = h.Drop(n)
 			}
 		}
-		_ = h.Lease(0)
+		_, _ = h.Lease(holder.Lease{})
 		_ = h.Close()
 	}
 	_ = syscall.Unmount(filepath.Join(p.dir, "storage", "Volume1"), syscall.MNT_DETACH|syscall.MNT_FORCE)
 }
 
-func (p *process) attach(epoch uint64) string {
+func (p *daemon) attach(epoch uint64) string {
 	p.r.t.Helper()
 	wait.For(p.r.t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	resp, err := p.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{
@@ -101,18 +107,18 @@ func (p *process) attach(epoch uint64) string {
 	return resp.Msg.Path
 }
 
-func (p *process) coordinate(epoch uint64) {
+func (p *daemon) coordinate(epoch uint64) {
 	p.r.t.Helper()
 	must(p.r.t, p.tryCoordinate(epoch))
 }
 
-func (p *process) tryCoordinate(epoch uint64) error {
+func (p *daemon) tryCoordinate(epoch uint64) error {
 	_, err := p.api.Coordinate(background, connect.NewRequest(&keeperpb.CoordinateRequest{Volume: "Volume1", Epoch: epoch}))
 	return err
 }
 
 // attached reports whether the volume is attached, and whether this node coordinates it.
-func (p *process) attached() (attached, coordinated bool) {
+func (p *daemon) attached() (attached, coordinated bool) {
 	for _, v := range p.fetchStatus().Volumes {
 		return true, v.Coordinator
 	}
@@ -120,7 +126,7 @@ func (p *process) attached() (attached, coordinated bool) {
 }
 
 // machine starts a process that the node considers one of its VMs.
-func (p *process) machine() *exec.Cmd {
+func (p *daemon) machine() *exec.Cmd {
 	p.r.t.Helper()
 	const user = 2_100_012_346 // the process is recognized only by this user
 	folder := filepath.Join(p.run(), "machines", "vm")
@@ -148,7 +154,7 @@ func killed(t *testing.T, c *exec.Cmd) {
 // that they notice only a stall, that lease, epoch and locks survive, and that resent requests are not
 // executed twice.
 func TestNodedIsKilledUnderLoad(t *testing.T) {
-	p := newProcess(t)
+	p := newDaemon(t)
 	p.start()
 	p.configure(p.r, 1)
 	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
@@ -192,7 +198,7 @@ func TestNodedIsKilledUnderLoad(t *testing.T) {
 }
 
 // checkVolume checks the volume's consistency.
-func (p *process) checkVolume() {
+func (p *daemon) checkVolume() {
 	p.r.t.Helper()
 	res, err := p.api.Check(background, connect.NewRequest(&keeperpb.CheckRequest{Volume: "Volume1"}))
 	must(p.r.t, err)
@@ -201,75 +207,125 @@ func (p *process) checkVolume() {
 	}
 }
 
-// TestNodedIsAway checks that the holder kills the VMs and closes the mounts if no noded returns before the
-// lease expires, and that the next noded starts from scratch.
-func TestNodedIsAway(t *testing.T) {
-	p := newProcess(t)
+// withVM returns a noded with a lease of 3 s, a volume with the file x, and a VM.
+func withVM(t *testing.T, storageLeases bool) (p *daemon, file string, vm *exec.Cmd) {
+	t.Helper()
+	p = newDaemon(t)
 	p.r.leader.lease.Store(3000)
+	p.r.storageLeases = storageLeases
 	p.start()
 	p.configure(p.r, 1)
 	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.format(p.testNode)
-	path := p.attach(1)
-	must(t, os.WriteFile(filepath.Join(path, "x"), []byte("survives"), 0o600))
-	f, err := os.Open(filepath.Join(path, "x"))
-	must(t, err)
-	must(t, f.Sync())
-	m := p.machine()
+	file = filepath.Join(p.attach(1), "x")
+	must(t, os.WriteFile(file, []byte("survives"), 0o600))
+	return p, file, p.machine()
+}
+
+func awaitFrozen(t *testing.T, vm *exec.Cmd, want bool) {
+	t.Helper()
+	wait.For(t, fmt.Sprint("the VM is frozen: ", want), func() bool {
+		s, exists := process.StandingOf(vm.Process.Pid)
+		return exists && s.Memory && s.Stopped == want
+	})
+}
+
+// TestNodedIsAway checks that the holder freezes the VMs if no noded returns before the lease expires. They continue under the next
+// noded, also if that one has to wait for the leader, and a request that was sent meanwhile succeeds.
+func TestNodedIsAway(t *testing.T) {
+	p, file, vm := withVM(t, false)
 	p.kill()
-	killed(t, m)
-	wait.For(t, "the mount is gone", func() bool { _, err := f.Stat(); return errors.Is(err, syscall.ENOTCONN) })
-	_ = f.Close()
+	read := make(chan error, 1)
+	go func() { _, err := os.ReadFile(file); read <- err }()
+	awaitFrozen(t, vm, true)
+	p.r.leader.set(p.r.leader.silent, 1, true)
 	p.start()
-	p.configure(p.r, 2)
-	path = p.attach(2)
-	got, err := os.ReadFile(filepath.Join(path, "x"))
-	must(t, err)
-	if string(got) != "survives" {
-		t.Fatalf("file after noded returned = %q, want \"survives\"", got)
-	}
+	wait.For(t, "noded reports the hold", func() bool {
+		s := p.fetchStatus()
+		return s.Holding && slices.Equal(s.Lapse.GetHeldMachines(), []string{"vm"}) && slices.Equal(s.UnleasedVolumes, []string{"Volume1"})
+	})
+	awaitFrozen(t, vm, true)
+	p.r.endLapse(p.testNode)
+	awaitFrozen(t, vm, false)
+	wait.For(t, "the volume is adopted", func() bool { return p.tryCoordinate(1) == nil })
+	must(t, <-read)
+	reads(t, file, "survives")
 	p.checkVolume()
 }
 
-// TestNodedHangs checks that a hang shorter than the lease only stalls the VMs, and that after a longer one
-// the holder kills them, because they will soon run elsewhere. The resumed noded has lost its lease and
-// starts from scratch.
+// TestNodedRestartsWithoutALeader checks that a noded that starts during an outage takes a lease from the volume again.
+func TestNodedRestartsWithoutALeader(t *testing.T) {
+	p, _, vm := withVM(t, true)
+	lun, err := openKeptLUN(background, p.r.at(), "")
+	must(t, err)
+	awaitTicketOn(t, lun, 1)
+	must(t, lun.Close())
+	p.r.lapse(p.testNode)
+	p.kill()
+	awaitFrozen(t, vm, true)
+	p.start()
+	awaitFrozen(t, vm, false)
+	if s := p.fetchStatus(); s.Lease.Valid || !s.GroupsStopped {
+		t.Errorf("status = %v, want no lease from the leader, and stopped groups", s)
+	}
+}
+
+// TestHeldNodeIsFencedWhileNodedIsAway checks that the VMs never continue if the key was removed meanwhile.
+func TestHeldNodeIsFencedWhileNodedIsAway(t *testing.T) {
+	p, file, vm := withVM(t, false)
+	p.kill()
+	awaitFrozen(t, vm, true)
+	lun, err := openKeptLUN(background, p.r.at(), "")
+	must(t, err)
+	must(t, errors.Join(lun.Reserve(background, disk.ReserveOut{Action: disk.Preempt, ServiceKey: 0x101}), lun.Close()))
+	p.r.leader.set(p.r.leader.silent, 1, true)
+	p.start()
+	_, err = p.api.Release(background, connect.NewRequest(&keeperpb.ReleaseRequest{}))
+	must(t, err)
+	killed(t, vm)
+	p.r.leader.set(p.r.leader.silent, 1, false)
+	p.configure(p.r, 2)
+	p.attach(2)
+	reads(t, file, "survives")
+}
+
+// TestNodedHangs checks that the holder freezes the VMs if noded hangs for longer than the lease, and that they continue with it.
 func TestNodedHangs(t *testing.T) {
-	p := newProcess(t)
+	p, file, vm := withVM(t, false)
+	must(t, p.cmd.Process.Signal(syscall.SIGSTOP))
+	awaitFrozen(t, vm, true)
+	must(t, p.cmd.Process.Signal(syscall.SIGCONT))
+	awaitFrozen(t, vm, false)
+	reads(t, file, "survives")
+	p.checkVolume()
+}
+
+// TestHolderFreesTheLocksOfAFencedNode checks that frozen VMs are killed without noded once a directory volume shows the fence.
+func TestHolderFreesTheLocksOfAFencedNode(t *testing.T) {
+	p := newDaemon(t)
 	p.r.leader.lease.Store(3000)
+	p.r.storageLeases = true
 	p.start()
 	p.configure(p.r, 1)
 	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
-	p.r.format(p.testNode)
-	path := p.attach(1)
-	must(t, os.WriteFile(filepath.Join(path, "x"), []byte("survives"), 0o600))
-	m := p.machine()
-	must(t, p.cmd.Process.Signal(syscall.SIGSTOP))
-	read := make(chan error, 1)
-	go func() { _, err := os.ReadFile(filepath.Join(path, "x")); read <- err }()
-	must(t, p.cmd.Process.Signal(syscall.SIGCONT))
-	must(t, <-read)
-	must(t, m.Process.Signal(syscall.Signal(0)))
-	if s := p.fetchStatus().State; s != string(active) {
-		t.Fatalf("state of noded after a short hang = %s, want active", s)
-	}
-	must(t, p.cmd.Process.Signal(syscall.SIGSTOP))
-	killed(t, m)
-	must(t, p.cmd.Process.Signal(syscall.SIGCONT))
-	wait.For(t, "it has lost the lease", func() bool { return p.fetchStatus().State == string(fenced) })
-	p.configure(p.r, 2)
-	path = p.attach(2)
-	got, err := os.ReadFile(filepath.Join(path, "x"))
-	if err != nil || string(got) != "survives" {
-		t.Fatalf("ReadFile after a long hang of noded = %q, %v, want \"survives\"", got, err)
-	}
-	p.checkVolume()
+	dir := t.TempDir()
+	must(t, directory.New(dir).Mark(background, "id1"))
+	res, err := p.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{Volume: "Shared", Directory: dir, Id: "id1", Epoch: 1}))
+	must(t, err)
+	t.Cleanup(func() { _ = syscall.Unmount(res.Msg.Path, syscall.MNT_DETACH) })
+	vm, leases := p.machine(), directory.NewLeases(dir)
+	awaitTicketOn(t, leases, 1)
+	p.kill()
+	awaitFrozen(t, vm, true)
+	_, err = storagelease.Revoke(background, leases, storagelease.Victims{Cluster: 7, Node: 1, Epoch: 1}, time.Second)
+	must(t, err)
+	killed(t, vm)
 }
 
 // TestNodedAndHolderAreKilled checks that without the holder the next noded kills the VMs, removes the dead
 // mount and starts from scratch. A holder that dies alone is replaced.
 func TestNodedAndHolderAreKilled(t *testing.T) {
-	p := newProcess(t)
+	p := newDaemon(t)
 	p.start()
 	p.configure(p.r, 1)
 	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
@@ -283,8 +339,8 @@ func TestNodedAndHolderAreKilled(t *testing.T) {
 			return false
 		}
 		defer h.Close()
-		names, until, err := h.List()
-		return err == nil && len(names) == 1 && until > 0
+		names, lease, err := h.List()
+		return err == nil && len(names) == 1 && lease.Until > 0
 	})
 	m := p.machine()
 	p.kill()
@@ -308,7 +364,7 @@ func TestNodedAndHolderAreKilled(t *testing.T) {
 }
 
 // killHolder kills the process at the other end of the holder's socket.
-func (p *process) killHolder() {
+func (p *daemon) killHolder() {
 	p.r.t.Helper()
 	who := p.holderPID()
 	must(p.r.t, syscall.Kill(who, syscall.SIGKILL))
@@ -321,7 +377,7 @@ func (p *process) killHolder() {
 // TestDirectoryOutlivesNoded checks that a VM's open files in a directory volume survive a restart of noded,
 // and that the new noded bind-mounts the directory exactly once.
 func TestDirectoryOutlivesNoded(t *testing.T) {
-	p := newProcess(t)
+	p := newDaemon(t)
 	p.start()
 	p.configure(p.r, 1)
 	dir := t.TempDir()

@@ -14,7 +14,13 @@ import (
 // this node may still be in progress, each with the reason; all other writes have ended.
 func (k *Keeper) release(ctx context.Context) (killed int, unsettled map[string]error, err error) {
 	defer k.lockAllVolumes()()
-	n := k.o.Kill()
+	n := 0
+	if _, conf := k.storageLeases(); conf != nil && k.permit() != nil { // without a lease nothing can be closed cleanly
+		n = k.o.Machines()
+		k.loseEpoch(conf.NodeEpoch, "the node was told to stop while it had no lease")
+	}
+	n = max(n, k.o.Kill())
+	k.dropPending()
 	k.leaseLossMu.Lock() // waits until a lost lease has been handled completely
 	defer k.leaseLossMu.Unlock()
 	k.interfaceMu.Lock() // held to the end, because the lease is still valid

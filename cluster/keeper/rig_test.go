@@ -103,6 +103,8 @@ type rig struct {
 	// services are the nodes' services, or nil.
 	services services
 	adjust   func(*Options) // changes the options of each keeper; may be nil
+	// storageLeases gives each node the slot with its own number.
+	storageLeases bool
 }
 
 type testNode struct {
@@ -114,9 +116,11 @@ type testNode struct {
 
 	polled bool
 	api    keeperpbconnect.KeeperServiceClient
-	kills  func()              // called by Kill
-	hook   func(disk.Op) error // before and after each operation on the LUN
-	mu     sync.Mutex
+	kills  func() // called by Kill
+	// isFrozen is true between calls of Freeze and Thaw.
+	isFrozen atomic.Bool
+	hook     func(disk.Op) error // before and after each operation on the LUN
+	mu       sync.Mutex
 }
 
 func newRig(t *testing.T) *rig {
@@ -180,6 +184,7 @@ func (r *rig) start(node, epoch uint64) *testNode {
 		r.overMemory(n, &o)
 	}
 	o.Kill, o.services = func() int { n.kills(); return 0 }, r.services
+	o.Freeze, o.Thaw = func() []string { n.isFrozen.Store(true); return []string{"vm"} }, func() { n.isFrozen.Store(false) }
 	if r.adjust != nil {
 		r.adjust(&o)
 	}
@@ -224,11 +229,45 @@ func (n *testNode) nexusOf(purpose string) string { return fmt.Sprintf("%d/%s/%p
 func (n *testNode) configure(r *rig, epoch uint64) {
 	r.t.Helper()
 	n.polled, n.path = false, ""
+	var slot uint32
+	if r.storageLeases {
+		slot = uint32(n.id)
+	}
 	_, err := n.api.Configure(background, connect.NewRequest(&keeperpb.ConfigureRequest{
 		ClusterId: "cluster1", NodeId: n.id, NodeName: fmt.Sprintf("s%d", n.id), NodeEpoch: epoch,
-		LeasePeers: []string{"127.0.0.1:1", r.peer}, LeaseMs: r.leader.lease.Load(), HeartbeatMs: heartbeatMs,
+		LeasePeers: []string{"127.0.0.1:1", r.peer}, LeaseMs: r.leader.lease.Load(), HeartbeatMs: heartbeatMs, LeaseSlot: slot, ClusterTag: 7,
 	}))
 	must(r.t, err)
+}
+
+// lapse makes the leader ignore a node, and waits until the node has noticed that its lease is over.
+func (r *rig) lapse(n *testNode) {
+	r.t.Helper()
+	r.leader.set(r.leader.silent, n.id, true)
+	wait.For(r.t, "the lapse", func() bool { s := n.fetchStatus(); return s.GroupsStopped && !s.Lapse.GetOver() })
+}
+
+// endLapse makes the leader respond again, and waits until the node has its lease.
+func (r *rig) endLapse(n *testNode) {
+	r.t.Helper()
+	r.leader.set(r.leader.silent, n.id, false)
+	wait.For(r.t, "the lease", func() bool { s := n.fetchStatus(); return s.Lease.GetValid() && !s.Holding })
+}
+
+// expel makes the leader ignore a node, which then learns that it was fenced.
+func (r *rig) expel(n *testNode) {
+	r.t.Helper()
+	r.lapse(n)
+	n.loseEpoch(n.ownEpoch(), "the test has fenced it")
+}
+
+// resumeGroups does what clusterd does after a lapse.
+func (n *testNode) resumeGroups(t *testing.T) {
+	t.Helper()
+	wait.For(t, "the groups are resumed", func() bool {
+		_, err := n.api.ResumeGroups(background, connect.NewRequest(&keeperpb.ResumeGroupsRequest{Lapse: n.fetchStatus().Lapse.GetId()}))
+		return err == nil
+	})
 }
 
 func (n *testNode) fetchStatus() *keeperpb.StatusResponse {

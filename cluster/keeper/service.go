@@ -16,7 +16,6 @@ import (
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
 
-	"quorate/cluster/fence"
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 	"quorate/cluster/trust"
@@ -69,7 +68,7 @@ func (k *Keeper) configure(c config) error {
 			return rpcerr.Refusedf("epoch %d of this node is over: it is at epoch %d", c.NodeEpoch, old.NodeEpoch)
 		}
 	}
-	if same && c.NodeEpoch > old.NodeEpoch && len(k.volumes)+len(k.shared) > 0 {
+	if same && c.NodeEpoch > old.NodeEpoch && len(k.volumes)+len(k.shared)+len(k.pending) > 0 {
 		return rpcerr.Refusedf("epoch %d cannot begin while volumes are attached in epoch %d: release them first", c.NodeEpoch, old.NodeEpoch)
 	}
 	if err := c.save(k.o.StateDir); err != nil {
@@ -78,8 +77,7 @@ func (k *Keeper) configure(c config) error {
 	k.conf = &c
 	k.largeVolumes.Store(c.LargeVolumes)
 	if !same || c.NodeEpoch != old.NodeEpoch {
-		k.lease = fence.Lease{}
-		k.until.Store(0)
+		k.forgetLeasesLocked()
 		k.leader = nil
 		k.enterEpochLocked()
 	}
@@ -245,6 +243,7 @@ func (k *Keeper) status() *keeperpb.StatusResponse {
 	now := k.o.Clock()
 	r := &keeperpb.StatusResponse{
 		State: string(k.state), Reason: k.reason, Listen: k.o.Listen, UptimeMs: (now - k.started).Milliseconds(), Version: k.o.Version,
+		LeaseSlot: new(uint32),
 		Lease: &keeperpb.LeaseStatus{
 			Valid: k.lease.Valid(now), RemainingMs: k.lease.Remaining(now).Milliseconds(), SpanMs: k.lease.Span().Milliseconds(),
 			Leader: strings.Join(k.leader, ","), Refusal: k.refusal,
@@ -257,6 +256,12 @@ func (k *Keeper) status() *keeperpb.StatusResponse {
 		r.LeaseMs = k.conf.Lease
 		r.HeartbeatMs = k.conf.Heartbeat
 		r.RefusesLargeVolumes = !k.conf.LargeVolumes
+		*r.LeaseSlot = uint32(k.conf.LeaseSlot)
+	}
+	r.Lapse, r.Holding, r.GroupsStopped = k.lapseStatusLocked(now), k.frozenAt != 0, k.groupsStopped
+	r.ShutdownAsked = slices.ContainsFunc(k.storageLeasesLocked(), func(l *storageLease) bool { return l.shutdownAsked.Load() })
+	if k.lapse.lasts() {
+		r.UnleasedVolumes = k.unleasedVolumesLocked(now)
 	}
 	volumes := make([]*attached, 0, len(k.volumes))
 	for _, a := range k.volumes {

@@ -64,7 +64,7 @@ func (k *Keeper) prepareServices() {
 
 // admitServicesLocked allows services to run, because there is a lease.
 func (k *Keeper) admitServicesLocked() {
-	if k.o.services == nil {
+	if k.o.services == nil || k.groupsStopped {
 		return
 	}
 	if err := k.o.services.Admit(); err != nil {
@@ -77,18 +77,20 @@ func (k *Keeper) admitServicesLocked() {
 func (k *Keeper) enforceServiceLease() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	switch {
-	case k.o.services == nil:
-		return
-	case k.state == active:
-		if k.permit() == nil { // otherwise the lease has just expired, and the services are about to be killed
-			k.admitServicesLocked()
-		}
+	if k.state != active || k.groupsStopped {
+		k.shutServicesLocked()
+	} else if k.permit() == nil { // otherwise the lease has just expired, and the services are about to be killed
+		k.admitServicesLocked()
+	}
+}
+
+// shutServicesLocked kills the services, and any that are started before they are admitted again.
+func (k *Keeper) shutServicesLocked() {
+	if k.o.services == nil {
 		return
 	}
-	n, err := k.o.services.Shut()
-	if n > 0 || err != nil {
-		k.log.Warn("killed services that were started without a lease", zap.Int("processes", n), zap.Error(err))
+	if n, err := k.o.services.Shut(); n > 0 || err != nil {
+		k.log.Warn("killed services, which must not run without a lease", zap.Int("processes", n), zap.Error(err))
 	}
 }
 

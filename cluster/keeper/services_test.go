@@ -79,7 +79,9 @@ func TestServicesEndWithTheLease(t *testing.T) {
 	ended("they ended with the lease")
 	c.start()
 	ended("one that was started late has ended")
-	r.leader.set(r.leader.silent, 1, false)
-	n.configure(r, 2)
+	r.endLapse(n)
+	c.start()
+	ended("one that was started before the groups are resumed has ended")
+	n.resumeGroups(t)
 	wait.For(t, "they may run again", func() bool { _, shut, _ := c.state(); return !shut })
 }

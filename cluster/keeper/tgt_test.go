@@ -70,8 +70,7 @@ func TestTarget(t *testing.T) {
 
 	// Node 1, the coordinator, loses contact with the leader. Node 2 fences it and takes over, keeping its
 	// own file open.
-	r.leader.set(r.leader.silent, 1, true)
-	wait.For(t, "node 1 fenced", func() bool { return a.fetchStatus().State == string(fenced) })
+	r.expel(a)
 	begin = time.Now()
 	_, err = b.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x101, VictimNode: 1}))
 	must(t, err)

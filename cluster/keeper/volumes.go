@@ -55,6 +55,9 @@ func (k *Keeper) attach(ctx context.Context, m *keeperpb.AttachRequest) (string,
 	}
 	defer done()
 	k.clearLostMounts()
+	if k.isPending(m.Volume) {
+		return "", fmt.Errorf("volume %q has not responded since noded was restarted: %w", m.Volume, disk.ErrPathLost)
+	}
 	if a, err := k.volume(m.Volume); err == nil {
 		if a.key != disk.Key(m.Key) {
 			return "", rpcerr.Refusedf("volume %q is attached with key %s, not %s: detach it first", m.Volume, a.key, disk.Key(m.Key))
@@ -79,10 +82,7 @@ func (k *Keeper) attach(ctx context.Context, m *keeperpb.AttachRequest) (string,
 	}
 	k.mu.Unlock()
 	if !ok {
-		a.gate.close()
-		_ = a.gate.Close()
-		a.abort()
-		a.removeMount()
+		a.discard()
 		return "", connect.NewError(connect.CodeFailedPrecondition, errors.New("the lease was lost meanwhile"))
 	}
 	k.log.Info("volume attached", zap.String("volume", a.name), zap.String("path", a.path), zap.Stringer("key", a.key))
@@ -111,6 +111,7 @@ func (k *Keeper) newAttached(m *keeperpb.AttachRequest) *attached {
 	a := &attached{
 		name: m.Volume, lun: m.Lun, initiator: m.Lun.InitiatorName, open: k.o.OpenLUN, path: m.Path, key: disk.Key(m.Key),
 		typ: disk.Type(m.Type), plain: k.log, log: k.log.With(zap.String("volume", m.Volume)), allowLarge: k.allowLarge,
+		lease: &storageLease{volume: m.Volume},
 	}
 	if a.initiator == "" {
 		a.initiator = k.o.InitiatorName
@@ -142,7 +143,8 @@ func (k *Keeper) open(ctx context.Context, m *keeperpb.AttachRequest, in *inheri
 		return nil, err
 	}
 	if in != nil {
-		if err := settlePreviousWrites(ctx, lun, a.key); err != nil {
+		a.lease.until.Store(int64(in.run))
+		if ctx, err = k.settleInherited(ctx, lun, a); err != nil {
 			return nil, err
 		}
 	}
@@ -150,15 +152,17 @@ func (k *Keeper) open(ctx context.Context, m *keeperpb.AttachRequest, in *inheri
 	if err := k.updateConfig(func(c *config) { c.LUNs[a.name] = usedLUN{a.lun, a.key, a.id} }); err != nil {
 		return nil, fmt.Errorf("attach volume %q: %w", m.Volume, err)
 	}
-	guard, err := k.register(ctx, lun, a)
+	guard, err := k.register(ctx, lun, a, k.permitOn(a.lease))
 	if err != nil {
 		return nil, fmt.Errorf("attach volume %q: %w", m.Volume, err)
 	}
-	a.gate = newGate(guard, func(err error) {
-		k.work.Go(func() { k.loseLease(fmt.Sprintf("volume %q: %v", m.Volume, err)) })
-	})
+	a.gate = newGate(guard, func(err error) { k.work.Go(func() { k.keyLost(a, err) }) })
+	a.gate.permit, a.gate.renewals = k.permitOn(a.lease), &k.renewals
+	a.lease.gate, a.lease.own, a.lease.others = a.gate, ownSlot{a.gate}, otherSlots{a}
 	if in != nil {
 		a.gate.inherit()
+	} else if err := k.revokeEarlier(ctx, a.lease, m); err != nil {
+		return nil, err
 	}
 	if err := k.mountVolume(a, m, in); err != nil {
 		return nil, err
@@ -224,7 +228,7 @@ func (a *attached) check(ctx context.Context, lun disk.LUN, m *keeperpb.AttachRe
 }
 
 // readLabel reads the label after the unit attention of a new session.
-func readLabel(ctx context.Context, lun disk.LUN) (l volume.Label, err error) {
+func readLabel(ctx context.Context, lun disk.Device) (l volume.Label, err error) {
 	err = pastAttentions(func() error {
 		l, err = volume.ReadLabel(ctx, lun)
 		return err
@@ -233,8 +237,8 @@ func readLabel(ctx context.Context, lun disk.LUN) (l volume.Label, err error) {
 }
 
 // register registers this node's key on the LUN, and returns the guard.
-func (k *Keeper) register(ctx context.Context, lun disk.LUN, a *attached) (*disk.Guard, error) {
-	g, err := k.newGuard(ctx, lun, a.lun.Url, a.key, a.typ)
+func (k *Keeper) register(ctx context.Context, lun disk.LUN, a *attached, permit func() error) (*disk.Guard, error) {
+	g, err := k.newGuard(ctx, lun, a.lun.Url, a.key, a.typ, permit)
 	if err == nil {
 		err = g.Admit(ctx, a.key)
 	}
@@ -242,7 +246,9 @@ func (k *Keeper) register(ctx context.Context, lun disk.LUN, a *attached) (*disk
 }
 
 // newGuard creates the guard of a LUN, which admits no I/O yet.
-func (k *Keeper) newGuard(ctx context.Context, lun disk.LUN, url string, key disk.Key, typ disk.Type) (*disk.Guard, error) {
+func (k *Keeper) newGuard(
+	ctx context.Context, lun disk.LUN, url string, key disk.Key, typ disk.Type, permit func() error,
+) (*disk.Guard, error) {
 	var caps disk.Capabilities
 	ask := func() (err error) {
 		caps, err = lun.Capabilities(ctx)
@@ -258,7 +264,7 @@ func (k *Keeper) newGuard(ctx context.Context, lun disk.LUN, url string, key dis
 	if err != nil {
 		return nil, err
 	}
-	return disk.NewGuard(lun, disk.GuardOptions{Type: typ, Permit: k.permit, Persist: caps.Persist, Paths: !overISCSI(url)})
+	return disk.NewGuard(lun, disk.GuardOptions{Type: typ, Permit: permit, Persist: caps.Persist, Paths: !overISCSI(url)})
 }
 
 // maxAttentions limits how many consecutive unit attentions a command tolerates.
@@ -322,6 +328,11 @@ func (k *Keeper) detach(ctx context.Context, m *keeperpb.DetachRequest) error {
 		return err
 	}
 	switch {
+	case k.isPending(name) && m.Abandon:
+		k.dropPendingVolume(name)
+		return nil
+	case k.isPending(name):
+		return rpcerr.Refusedf("detach volume %q: it has not responded since noded was restarted", name)
 	case m.Abandon:
 		return k.abandon(name)
 	case m.Forget:
@@ -368,10 +379,7 @@ func (k *Keeper) abandon(name string) error {
 	delete(k.volumes, name)
 	k.unclean[name] = a
 	k.mu.Unlock()
-	a.gate.close()
-	_ = a.gate.Close()
-	a.abort()
-	a.removeMount()
+	a.discard()
 	k.log.Warn("volume detached without its LUN, which is gone", zap.String("volume", name))
 	return nil
 }

@@ -126,8 +126,20 @@ func (k *Keeper) resetReason() string {
 	if k.permit() == nil {
 		return ""
 	}
-	if n := k.o.Machines(); n > 0 {
+	if addrs := k.addresses(); len(addrs) > 0 {
+		return fmt.Sprintf("the cluster's address %v cannot be removed although the node has no lease", addrs[0])
+	}
+	k.mu.Lock()
+	inEpoch, mayRun := k.state == active, k.o.Clock() < k.runUntilLocked()
+	k.mu.Unlock()
+	switch n := k.o.Machines(); {
+	case n > 0 && !inEpoch:
 		return fmt.Sprintf("%d VMs cannot be killed although the node has no lease", n)
+	case n > 0 && !mayRun && k.o.Unfrozen() > 0:
+		return "VMs cannot be held although the node has no lease"
+	case n > 0:
+		// What is left of groups has been killed and has no address. It may wait for a volume as long as the VMs do.
+		return ""
 	}
 	k.mu.Lock()
 	s := k.o.services
@@ -139,9 +151,6 @@ func (k *Keeper) resetReason() string {
 	}
 	if disks := k.o.disks(); len(disks) > 0 {
 		return fmt.Sprintf("the disk at %s cannot be unmounted although the node has no lease", disks[0])
-	}
-	if addrs := k.addresses(); len(addrs) > 0 {
-		return fmt.Sprintf("the cluster's address %v cannot be removed although the node has no lease", addrs[0])
 	}
 	return ""
 }

@@ -69,8 +69,8 @@ func disarmed(d *dog) bool { return d.stopped }
 
 // workloads counts the cluster's workloads on a node.
 type workloads struct {
-	machines, disks atomic.Int32
-	services        cgroups
+	machines, unfrozen, disks atomic.Int32
+	services                  cgroups
 }
 
 // guardedNode returns a node with a fake watchdog and adjustable workloads.
@@ -82,6 +82,7 @@ func guardedNode(t *testing.T) (r *rig, n *testNode, d *dog, has *workloads) {
 	r.adjust = func(o *Options) {
 		o.Watchdog, o.OpenWatchdog = "/dev/watchdog", func(string) (Watchdog, error) { return d, nil }
 		o.Machines = func() int { return int(has.machines.Load()) }
+		o.Unfrozen = func() int { return int(has.unfrozen.Load()) }
 		o.disks = func() []string { return make([]string, has.disks.Load()) }
 	}
 	n = r.start(1, 1)
@@ -92,7 +93,7 @@ func guardedNode(t *testing.T) (r *rig, n *testNode, d *dog, has *workloads) {
 	return r, n, d, has
 }
 
-// TestWatchdogSparesAHarmlessNode checks that a node is not reset while it has a lease or has no workloads,
+// TestWatchdogSparesAHarmlessNode checks that a node is not reset while it has a lease, holds its VMs or has no workloads,
 // and that a clean stop of noded disarms the device.
 func TestWatchdogSparesAHarmlessNode(t *testing.T) {
 	r, n, d, has := guardedNode(t)
@@ -100,11 +101,16 @@ func TestWatchdogSparesAHarmlessNode(t *testing.T) {
 	has.disks.Store(1)
 	has.services.start()
 	n.kills = func() { has.machines.Store(0); has.disks.Store(0) }
-	r.leader.set(r.leader.silent, 1, true)
-	wait.For(t, "the lease is lost", func() bool { return n.fetchStatus().State == string(fenced) })
-	pets := 0
-	d.has(func(d *dog) bool { pets = d.pets; return true })()
-	wait.For(t, "the watchdog is still petted after its timeout", d.has(func(d *dog) bool { return d.pets > pets+2*petsPerTimeout }))
+	staysPetted := func(when string) {
+		t.Helper()
+		pets := 0
+		d.has(func(d *dog) bool { pets = d.pets; return true })()
+		wait.For(t, "the watchdog is still petted after its timeout "+when, d.has(func(d *dog) bool { return d.pets > pets+2*petsPerTimeout }))
+	}
+	r.lapse(n)
+	staysPetted("while the VMs are held")
+	r.expel(n)
+	staysPetted("after the fence")
 	must(t, n.Stop(background))
 	if d.has(reset)() || !d.has(disarmed)() {
 		t.Errorf("watchdog after Stop = %+v, want it disarmed and the node not reset", d)
@@ -115,7 +121,7 @@ func TestWatchdogSparesAHarmlessNode(t *testing.T) {
 // even if noded stops.
 func TestWatchdogResetsANodeWithUnkillableWorkloads(t *testing.T) {
 	for what, begin := range map[string]func(*workloads){
-		"VM":      func(l *workloads) { l.machines.Store(1) },
+		"VM":      func(l *workloads) { l.machines.Store(1); l.unfrozen.Store(1) },
 		"service": func(l *workloads) { l.services.stuck = true; l.services.start() },
 		"disk":    func(l *workloads) { l.disks.Store(1) },
 	} {

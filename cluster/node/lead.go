@@ -129,9 +129,12 @@ func (m *part) runController(
 			LeaderSince: st.LeaderSince, Leader: st.ID,
 			Quiet: quiet, Heard: m.leases.heard(st.Term, slices.Collect(maps.Keys(s.Nodes))),
 			Gossip: gossipByNode(s, gossip), Conf: quorum.Configuration{Voters: st.Voters, Learners: st.Learners, Outgoing: st.Outgoing},
-			CaughtUp: caughtUp(st), Changing: st.Changing, Load: load, Zones: backupjob.Zone,
+			CaughtUp: caughtUp(st), Changing: st.Changing, Load: load, Zones: backupjob.Zone, Survey: m.agent.LatestSurvey(),
 		})
 	})
+	if d.Survey {
+		m.agent.BeginSurvey(d.SurveyedNodes)
+	}
 	for _, cmd := range d.Commands {
 		if lane := cluster.DecisionLane(cmd); busy.Begin(lane) {
 			wg.Go(func() {

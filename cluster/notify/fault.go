@@ -85,7 +85,7 @@ func faultOf(s *pb.State, e *pb.Event) *pb.IncidentFault {
 	switch e.Kind {
 	case "node-down":
 		return fault(ofNode, e.Subject, broken)
-	case "node-unmonitored", "node-held", "node-quarantined", "node-not-quarantined":
+	case "node-unmonitored", "node-held", "node-isolated", "node-silent", "node-quarantined", "node-not-quarantined":
 		return fault(ofNode, e.Subject, degraded)
 	case "volume-state":
 		if valueOf(e, "state") == "redirected" {
@@ -198,7 +198,7 @@ func nodeIsFaulty(s *pb.State, name string) bool {
 	case n.Unmonitored && !n.Facts.GetStopping():
 		return true
 	}
-	return !isUp(n) || n.Held != "" || n.QuarantinedMs != 0
+	return !isUp(n) || n.Held != "" || n.Silence != nil || n.QuarantinedMs != 0
 }
 
 func volumeIsFaulty(s *pb.State, name string) bool {

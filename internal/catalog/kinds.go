@@ -34,9 +34,10 @@ var kinds = map[Scope][]string{
 		"task-cancelled", "task-failed", "trash-restored",
 	},
 	OfNode: {
-		"fence-agent", "fence-agent-failed", "fence-moved", "network-path-lost", "network-path-restored", "node-added", "node-classes",
+		"fence-agent", "fence-agent-failed", "fence-moved", "network-path-lost", "network-path-restored", "node-added", "node-back", "node-classes",
 		"node-disk-failed", "node-disk-restored", "node-down", "node-drain", "node-drain-goes-on", "node-drain-waits", "node-drained",
-		"node-fenced", "node-held", "node-kvm-lost", "node-kvm-restored", "node-leaving", "node-monitored", "node-not-quarantined",
+		"node-fenced", "node-held", "node-isolated", "node-kvm-lost", "node-kvm-restored", "node-leaving", "node-monitored",
+		"node-not-quarantined", "node-silent",
 		"node-quarantine-over", "node-quarantined", "node-removed", "node-resumed", "node-returned", "node-site", "node-stopped",
 		"node-unmonitored", "node-up", "node-updated", "power-cut", "power-restored", "quorum-forced", "san-path-lost", "san-path-restored",
 		"server-power", "sign-in-failed", "update-command", "update-image", "boot-disk", "update-stopped", "witness-hosted",

@@ -35,19 +35,20 @@ func (p paths) user() uint32 {
 	return st.Gid
 }
 
-// Owned returns a function that reports whether a process belongs to one of the VMs now in a run directory.
-// It goes by the process's user, not its name. Zombies are excluded, and so are VMs that an earlier version
-// started as root.
-func Owned(runDir string) func(pid int) bool {
-	users := map[uint32]bool{}
+// Owner returns a function that names the VM to which a process belongs, of those now in a run directory, or returns an empty string.
+// It goes by the process's user, not its name. Zombies are excluded, and so are VMs that an earlier version started as root.
+func Owner(runDir string) func(pid int) string {
+	names := map[uint32]string{}
 	dirs, _ := os.ReadDir(runDir)
 	for _, d := range dirs {
-		users[paths(filepath.Join(runDir, d.Name())).user()] = true
+		names[paths(filepath.Join(runDir, d.Name())).user()] = d.Name()
 	}
-	delete(users, 0)
-	return func(pid int) bool {
-		s, ok := process.StandingOf(pid)
-		return ok && s.Memory && users[s.User]
+	delete(names, 0)
+	return func(pid int) string {
+		if s, ok := process.StandingOf(pid); ok && s.Memory {
+			return names[s.User]
+		}
+		return ""
 	}
 }
 

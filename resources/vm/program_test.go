@@ -34,7 +34,7 @@ func TestQEMUMayHaveAnyName(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := start(t, h, l)
-	if !vm.Owned(run)(m.PID()) {
+	if vm.Owner(run)(m.PID()) == "" {
 		t.Error("Owned does not match the VM, so it would survive the node's lease")
 	}
 	if found, _, err := newHost(t, run).Find(nil); err != nil || len(found) != 1 || found[0].PID() != m.PID() {

@@ -22,7 +22,7 @@ type Client struct {
 
 // requestTimeout limits one request; the holder never blocks. A holder that has not responded by then is
 // hung, and is killed. Otherwise it could resume after its noded has switched to another holder, see an
-// expired lease and no noded, and kill the VMs.
+// expired lease and no noded, and freeze the VMs.
 const requestTimeout = 5 * time.Second
 
 // Dial connects to the holder of a run directory.
@@ -114,10 +114,10 @@ func (c *Client) Drop(name string) error {
 	return err
 }
 
-// List returns the names of the mounts, and the lease's expiry time on the node's clock.
-func (c *Client) List() (names []string, until time.Duration, err error) {
+// List returns the names of the mounts, and the ends of the leases.
+func (c *Client) List() (names []string, lease Lease, err error) {
 	a, _, err := c.roundTrip(message{Op: opList}, nil)
-	return a.Names, a.Until, err
+	return a.Names, Lease{a.Until, a.Run}, err
 }
 
 // Get returns a mount, which the holder also keeps.
@@ -129,10 +129,10 @@ func (c *Client) Get(name string) (Mount, error) {
 	return Mount{Name: name, Dev: f, Init: a.Init, Meta: a.Meta}, err
 }
 
-// Lease tells the holder when the lease expires.
-func (c *Client) Lease(until time.Duration) error {
-	_, _, err := c.roundTrip(message{Op: opLease, Until: until}, nil)
-	return err
+// Lease tells the holder when the leases end. froze is true if the holder has frozen the VMs since the last call.
+func (c *Client) Lease(l Lease) (froze bool, err error) {
+	a, _, err := c.roundTrip(message{Op: opLease, Until: l.Until, Run: l.Run}, nil)
+	return a.Froze, err
 }
 
 // Close disconnects from the holder, which keeps its mounts.

@@ -19,29 +19,29 @@ type Options struct {
 	RunDir string
 	// Clock is noded's clock: the time since a fixed instant, including time in suspend.
 	Clock func() time.Duration
-	// Kill kills the node's VMs and returns their number.
-	Kill func() int
-	// Lapse, if not nil, is called before Kill when the lease has expired although a noded is connected. It
-	// stops the workloads that do not use noded's disks and would keep running while noded hangs.
+	// Lapse, if not nil, stops the services when the lease from the leader has expired.
 	Lapse func()
-	Log   *zap.Logger
+	// Freeze holds the node's VMs, and Kill kills them. Each returns their number.
+	Freeze, Kill func() int
+	// Revoked, if not nil, reports whether the node was fenced. The locks of its VMs must then go.
+	Revoked func(context.Context) bool
+	Log     *zap.Logger
 }
 
 // Validate returns all errors in the options.
 func (o Options) Validate() error {
-	if o.RunDir == "" || o.Clock == nil || o.Kill == nil || o.Log == nil {
-		return errors.New("RunDir, Clock, Kill and Log are required")
+	if o.RunDir == "" || o.Clock == nil || o.Kill == nil || o.Freeze == nil || o.Log == nil {
+		return errors.New("RunDir, Clock, Freeze, Kill and Log are required")
 	}
 	return nil
 }
 
-// hangLimit is how long a connected noded may be silent after the lease has expired before it is considered
-// hung. The time starts when the holder notices the expiry, so a holder that was hung itself first reads its
-// pending messages.
-const hangLimit = 250 * time.Millisecond
-
-// lapseLimit is the corresponding delay before Lapse is called.
+// lapseLimit is how long the holder waits after a lease has expired while noded is connected. The time starts when the holder notices
+// the expiry, so a holder that was hung itself first reads its pending messages.
 const lapseLimit = 25 * time.Millisecond
+
+// holdInterval is how often the holder enforces a hold again, and looks for a fence.
+const holdInterval = time.Second
 
 // idleLimit is how long an empty holder waits for a noded.
 const idleLimit = 10 * time.Second
@@ -54,18 +54,18 @@ type holder struct {
 	mu sync.Mutex
 	// mu guards everything below.
 	mounts map[string]Mount
-	until  time.Duration // end of the lease
+	lease  Lease
 	noded  int           // number of noded connections
 	done   bool          // the lease was given back
 	idle   time.Duration // time since which no noded is connected
-	silent time.Duration // time since which the lease has been expired with a noded connected; otherwise 0
-	lapsed bool          // Lapse has been called for this expiry
-	over   bool
-	wake   chan struct{}
+	// lapse follows the lease from the leader, and hold the last of all leases.
+	lapse, hold expiry
+	froze       bool // the VMs were frozen since noded last reported the lease
+	over        bool
+	wake        chan struct{}
 }
 
-// Run stores the mounts that it is given. It returns when ctx ends, when the lease has expired and noded is
-// absent or hung, or when there is nothing left to keep.
+// Run stores the mounts that it is given. It returns when ctx ends, or when noded is absent and there is nothing left to keep.
 func Run(ctx context.Context, o Options) error {
 	if err := o.Validate(); err != nil {
 		return fmt.Errorf("holder: %w", err)
@@ -115,16 +115,17 @@ func listen(dir string) (*net.UnixListener, error) {
 // watch returns when the holder should exit.
 func (h *holder) watch(ctx context.Context) {
 	for {
-		left, act := h.due()
-		if act {
-			h.expire()
+		left, holds, exit := h.enforce()
+		if holds && h.isFenced(ctx) {
+			h.log.Error("the node was fenced: killing the VMs", zap.Int("machines", h.o.Kill()))
+			exit = h.giveUp()
+		}
+		if exit {
 			return
 		}
 		var after <-chan time.Time
 		if left > 0 {
 			after = time.After(left)
-		} else if left < 0 {
-			return
 		}
 		select {
 		case <-ctx.Done():
@@ -135,58 +136,79 @@ func (h *holder) watch(ctx context.Context) {
 	}
 }
 
-// due returns how long to wait: 0 means until something changes, and a negative value means exit now. act
-// reports whether to kill the VMs. After that, or with nothing to keep, the holder accepts no more clients.
-func (h *holder) due() (left time.Duration, act bool) {
+// expiry is the holder's reaction to the end of a lease.
+type expiry struct {
+	noticed time.Duration // when the holder first saw that the lease has expired, or 0
+	acted   time.Duration // when it last acted on that, or 0
+}
+
+// left returns how long to wait before acting on a lease that ends at until.
+func (e *expiry) left(now, until, delay time.Duration) time.Duration {
+	if now < until {
+		*e = expiry{}
+		return until - now
+	}
+	if e.noticed == 0 {
+		e.noticed = now
+	}
+	if e.acted != 0 {
+		return e.acted + holdInterval - now
+	}
+	return e.noticed + delay - now
+}
+
+// enforce does what noded does when a lease has expired, in case that noded is absent or hangs. It returns how long to wait, which is 0
+// until something changes. holds is true if it has just frozen VMs. It holds the lock throughout, so noded learns of each freeze.
+func (h *holder) enforce() (left time.Duration, holds, exit bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := h.o.Clock()
-	switch {
-	case h.noded > 0:
-		return h.hangsLocked(now)
-	case len(h.mounts) > 0 || h.until > 0: // services need no mount
-		left = h.until - now
-		h.over = left <= 0
-		return left, h.over
+	if h.lease.Until == 0 {
+		if h.noded > 0 {
+			return 0, false, false
+		}
+		if len(h.mounts) > 0 { // without the lease, the next noded cannot continue
+			h.o.Kill()
+		}
+		left = h.idle + idleLimit - now
+		h.over = left <= 0 || h.done || len(h.mounts) > 0 // a noded that has given the lease back does not return
+		return left, false, h.over
 	}
-	// A noded that has given the lease back does not return.
-	if left = h.idle + idleLimit - now; left <= 0 || h.done {
-		h.over, left = true, -1
+	var delay time.Duration
+	if h.noded > 0 {
+		delay = lapseLimit
 	}
-	return left, false
+	untilHold := h.hold.left(now, max(h.lease.Until, h.lease.Run), delay)
+	if untilHold <= 0 {
+		machines := h.o.Freeze()
+		if h.hold.acted == 0 && machines > 0 {
+			h.log.Warn("the leases have expired: holding the VMs", zap.Int("machines", machines), zap.Bool("noded connected", h.noded > 0))
+		}
+		h.hold.acted, h.froze, untilHold = now, true, holdInterval
+		holds, h.over = machines > 0, machines == 0 && h.noded == 0
+	}
+	untilLapse := h.lapse.left(now, h.lease.Until, delay)
+	if untilLapse <= 0 {
+		if h.lapse.acted == 0 && h.o.Lapse != nil {
+			h.o.Lapse()
+		}
+		h.lapse.acted, untilLapse = now, holdInterval
+	}
+	return min(untilHold, untilLapse), holds, h.over
 }
 
-// hangsLocked implements due while a noded is connected. When the lease expires, noded itself kills the VMs
-// and reports that, unless it hangs.
-func (h *holder) hangsLocked(now time.Duration) (left time.Duration, act bool) {
-	switch {
-	case h.until == 0:
-		h.silent = 0
-		return 0, false
-	case now < h.until:
-		h.silent = 0
-		return h.until - now, false
-	case h.silent == 0:
-		h.silent, h.lapsed = now, false
-	}
-	if left = h.silent + lapseLimit - now; left > 0 {
-		return left, false
-	}
-	if !h.lapsed && h.o.Lapse != nil {
-		h.lapsed = true
-		h.o.Lapse()
-	}
-	left = h.silent + hangLimit - now
-	h.over = left <= 0
-	return left, h.over
+func (h *holder) isFenced(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, holdInterval/4)
+	defer cancel()
+	return h.o.Revoked != nil && h.o.Revoked(ctx)
 }
 
-// expire handles an expired lease as noded would have done.
-func (h *holder) expire() {
-	n := h.o.Kill()
-	h.log.Error("the lease has expired and noded is not running or hangs: killing the VMs", zap.Int("machines", n))
-	h.close()
-	h.o.Kill() // catches a VM that was being started meanwhile
+// giveUp reports whether the holder should close the mounts after a fence, which a connected noded does itself.
+func (h *holder) giveUp() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.over = h.noded == 0
+	return h.over
 }
 
 // close closes the mounts.
@@ -225,7 +247,7 @@ func (h *holder) serve(ctx context.Context, c *net.UnixConn) {
 		h.idle = h.o.Clock()
 		h.changedLocked()
 		if h.noded == 0 {
-			h.log.Info("noded is not connected", zap.Int("mounts", len(h.mounts)), zap.Duration("lease", h.until-h.idle))
+			h.log.Info("noded is not connected", zap.Int("mounts", len(h.mounts)), zap.Duration("lease", h.lease.Until-h.idle))
 		}
 	}()
 	for {
@@ -263,7 +285,7 @@ func (h *holder) handle(m message, f *os.File) (message, *os.File) {
 		}
 		return message{}, nil
 	case m.Op == opList:
-		a := message{Until: h.until}
+		a := message{Until: h.lease.Until, Run: h.lease.Run}
 		for name := range h.mounts {
 			a.Names = append(a.Names, name)
 		}
@@ -272,12 +294,17 @@ func (h *holder) handle(m message, f *os.File) (message, *os.File) {
 	case m.Op == opGet && have:
 		return message{Name: m.Name, Init: old.Init, Meta: old.Meta}, old.Dev
 	case m.Op == opLease:
-		h.until, h.done = m.Until, m.Until == 0
-		if h.o.Clock() < h.until {
-			h.silent = 0 // a renewal proves that noded is alive, even if it has expired by the next check
+		h.lease, h.done = Lease{m.Until, m.Run}, m.Until == 0
+		// A renewal proves that noded is alive, even if it has expired by the next check.
+		if now := h.o.Clock(); now < m.Until {
+			h.lapse, h.hold = expiry{}, expiry{}
+		} else if now < m.Run {
+			h.hold = expiry{}
 		}
+		a := message{Froze: h.froze}
+		h.froze = false
 		h.changedLocked()
-		return message{}, nil
+		return a, nil
 	}
 	return message{Error: fmt.Sprintf("the message %q for %q is unknown or cannot be executed", m.Op, m.Name)}, nil
 }

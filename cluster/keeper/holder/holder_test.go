@@ -10,6 +10,8 @@ import (
 
 	"go.uber.org/goleak"
 	"go.uber.org/zap/zaptest"
+
+	"quorate/internal/testkit/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -21,18 +23,22 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// started runs a holder with a clock that the test controls, and a channel that counts its kills.
-func started(t *testing.T) (dir string, now *atomic.Int64, kills chan struct{}, ended chan error) {
+// calls counts what a holder has done to a node, which has as many VMs as machines says.
+type calls struct{ machines, lapses, freezes, kills atomic.Int32 }
+
+// started runs a holder with a clock that the test controls.
+func started(t *testing.T) (dir string, now *atomic.Int64, did *calls, ended chan error) {
 	t.Helper()
 	dir = t.TempDir()
 	now = &atomic.Int64{}
-	kills = make(chan struct{}, 8)
+	did = &calls{}
 	ended = make(chan error, 1)
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		ended <- Run(ctx, Options{
 			RunDir: dir, Clock: func() time.Duration { return time.Duration(now.Load()) },
-			Kill: func() int { kills <- struct{}{}; return 1 }, Log: zaptest.NewLogger(t),
+			Kill: func() int { did.kills.Add(1); return 1 }, Lapse: func() { did.lapses.Add(1) }, Log: zaptest.NewLogger(t),
+			Freeze: func() int { did.freezes.Add(1); return int(did.machines.Load()) },
 		})
 	}()
 	t.Cleanup(func() {
@@ -44,7 +50,7 @@ func started(t *testing.T) (dir string, now *atomic.Int64, kills chan struct{}, 
 			t.Error("the holder did not exit within a minute")
 		}
 	})
-	return dir, now, kills, ended
+	return dir, now, did, ended
 }
 
 func connected(t *testing.T, dir string) *Client {
@@ -59,20 +65,20 @@ func connected(t *testing.T, dir string) *Client {
 // TestNextNodedGetsTheMounts checks that a new noded gets the descriptors and the state that its predecessor
 // stored.
 func TestNextNodedGetsTheMounts(t *testing.T) {
-	dir, _, kills, _ := started(t)
+	dir, _, did, _ := started(t)
 	c := connected(t, dir)
 	r, w, err := os.Pipe()
 	must(t, err)
-	must(t, c.Lease(time.Hour))
+	report(t, c, Lease{Until: time.Hour, Run: 2 * time.Hour})
 	must(t, c.Put(Mount{Name: "v", Dev: w, Init: []byte{1, 0, 2}, Meta: []byte("a")}))
 	must(t, c.Put(Mount{Name: "v", Init: []byte{1, 0, 2}, Meta: []byte("b")})) // updates only the state
 	must(t, w.Close())
 	must(t, c.Close())
 	c = connected(t, dir)
-	names, until, err := c.List()
+	names, lease, err := c.List()
 	must(t, err)
-	if len(names) != 1 || names[0] != "v" || until != time.Hour {
-		t.Fatalf("List = %v, %v, want [v], 1h", names, until)
+	if len(names) != 1 || names[0] != "v" || lease != (Lease{time.Hour, 2 * time.Hour}) {
+		t.Fatalf("List = %v, %v, want [v], 1h and 2h", names, lease)
 	}
 	for range 2 { // the holder keeps the mount after Get
 		m, err := c.Get("v")
@@ -95,31 +101,34 @@ func TestNextNodedGetsTheMounts(t *testing.T) {
 	}
 	must(t, r.Close())
 	must(t, c.Close())
-	if len(kills) != 0 {
-		t.Error("the holder killed VMs although the lease was valid")
+	if did.kills.Load()+did.freezes.Load() != 0 {
+		t.Error("the holder stopped VMs although the lease was valid")
 	}
 }
 
-// TestLeaseEndsWithoutNoded checks that the holder kills the VMs and closes the mounts when the lease expires
-// without a noded, and leaves that to a connected noded that has reported the expiry.
+func report(t *testing.T, c *Client, l Lease) (froze bool) {
+	t.Helper()
+	froze, err := c.Lease(l)
+	must(t, err)
+	return froze
+}
+
+// TestLeaseEndsWithoutNoded checks that a holder without VMs closes the mounts and exits when the lease expires.
 func TestLeaseEndsWithoutNoded(t *testing.T) {
-	dir, now, kills, ended := started(t)
+	dir, now, did, ended := started(t)
 	c := connected(t, dir)
 	r, w, err := os.Pipe()
 	must(t, err)
 	must(t, c.Put(Mount{Name: "v", Dev: w}))
 	must(t, w.Close())
-	must(t, c.Lease(0))
+	report(t, c, Lease{Until: time.Second})
 	now.Store(int64(2 * time.Second))
-	if _, _, err := c.List(); err != nil || len(kills) != 0 {
-		t.Fatalf("with noded connected: List = %v, %d kills, want no error and no kills", err, len(kills))
-	}
 	must(t, c.Close())
 	err = <-ended
 	ended <- err
 	must(t, err)
-	if len(kills) != 2 { // the second kill catches a VM that was being started
-		t.Errorf("got %d kills after the lease expired, want 2", len(kills))
+	if did.lapses.Load() != 1 {
+		t.Errorf("the services were stopped %d times, want 1", did.lapses.Load())
 	}
 	if _, err := io.ReadAll(r); err != nil {
 		t.Error(err)
@@ -130,37 +139,38 @@ func TestLeaseEndsWithoutNoded(t *testing.T) {
 	}
 }
 
-// TestLeaseEndsWhileNodedHangs checks that the holder kills the VMs if a connected noded reports neither a
-// renewal nor the end of an expired lease.
+// TestLeaseEndsWhileNodedHangs checks that the holder stops the services with the leader's lease, freezes the VMs with the last one, and
+// tells noded of that once.
 func TestLeaseEndsWhileNodedHangs(t *testing.T) {
-	dir, now, kills, ended := started(t)
+	dir, now, did, _ := started(t)
+	did.machines.Store(1)
 	c := connected(t, dir)
-	r, w, err := os.Pipe()
-	must(t, err)
-	must(t, c.Put(Mount{Name: "v", Dev: w}))
-	must(t, w.Close())
+	defer c.Close()
 	for i := range 10 { // late renewals
-		must(t, c.Lease(time.Duration(i+1)*time.Second))
+		report(t, c, Lease{Until: time.Duration(i+1) * time.Second})
 		now.Store(int64(i+1) * int64(time.Second))
 	}
-	must(t, c.Lease(time.Minute))
-	if len(kills) != 0 {
-		t.Fatalf("got %d kills while the lease was renewed, want 0", len(kills))
+	lease := Lease{Until: time.Minute, Run: time.Hour}
+	if report(t, c, lease) || did.lapses.Load() != 0 {
+		t.Fatal("the holder has acted while the lease was renewed")
 	}
-	now.Store(int64(time.Minute))
-	for err == nil { // each message makes the holder check the clock
-		err = c.Lease(time.Minute)
-		now.Add(int64(hangLimit / 4))
+	froze := false
+	passes := func(done *atomic.Int32) func() bool {
+		return func() bool {
+			now.Add(int64(lapseLimit))
+			froze = report(t, c, lease) || froze // each message makes the holder check the clock
+			return done.Load() > 0
+		}
 	}
-	if looked := time.Duration(now.Load()) - time.Minute; looked < hangLimit {
-		t.Errorf("the holder waited %v for noded, want at least %v", looked, hangLimit)
+	now.Store(int64(lease.Until))
+	wait.For(t, "the services are stopped", passes(&did.lapses))
+	if did.freezes.Load() != 0 {
+		t.Fatal("the VMs were frozen although the volumes give a lease")
 	}
-	err = <-ended
-	ended <- err
-	must(t, err)
-	if len(kills) != 2 {
-		t.Errorf("got %d kills after the lease expired, want 2", len(kills))
+	now.Store(int64(lease.Run))
+	wait.For(t, "the VMs are frozen", passes(&did.freezes))
+	renewed := Lease{Until: 2 * time.Hour}
+	if froze = report(t, c, renewed) || froze; !froze || report(t, c, renewed) || did.kills.Load() != 0 {
+		t.Errorf("freeze reported: %v, kills: %d; want one report and no kill", froze, did.kills.Load())
 	}
-	must(t, c.Close())
-	must(t, r.Close())
 }

@@ -45,7 +45,7 @@ func StartSuccessor(ctx context.Context, dir string, start func() error) (*Clien
 }
 
 // Kill kills the holder and disconnects. A holder that stopped by itself would remove its successor's socket,
-// and one that was only disconnected would kill the VMs when its last known lease expires.
+// and one that was only disconnected would freeze the VMs when its last known lease expires.
 func (c *Client) Kill() {
 	_ = c.holder.Kill() // fails only if the process has already exited
 	_ = c.Close()

@@ -33,8 +33,18 @@ type message struct {
 	Init  []byte        `json:"init,omitempty"`
 	Meta  []byte        `json:"meta,omitempty"`
 	Until time.Duration `json:"until,omitempty"`
+	Run   time.Duration `json:"run,omitempty"`
+	Froze bool          `json:"froze,omitempty"`
 	Names []string      `json:"names,omitempty"`
 	Error string        `json:"error,omitempty"`
+}
+
+// Lease has the ends of a node's leases, on its clock.
+type Lease struct {
+	// Until is when the lease from the leader ends, or 0 if it was given back.
+	Until time.Duration
+	// Run is until when leases from the volumes let the VMs run after that.
+	Run time.Duration
 }
 
 // Mount is the holder's record of one mount.

@@ -35,6 +35,8 @@ type ConfigureRequest struct {
 	LeaseMs       int64                  `protobuf:"varint,6,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`         // the lease duration until a response sets another
 	HeartbeatMs   int64                  `protobuf:"varint,7,opt,name=heartbeat_ms,json=heartbeatMs,proto3" json:"heartbeat_ms,omitempty"`
 	LargeVolumes  bool                   `protobuf:"varint,1520,opt,name=large_volumes,json=largeVolumes,proto3" json:"large_volumes,omitempty"` // the database format allows version 2 of the volume format
+	LeaseSlot     uint32                 `protobuf:"varint,7000,opt,name=lease_slot,json=leaseSlot,proto3" json:"lease_slot,omitempty"`          // the node's slot for leases from the storage; 0: it must not use them
+	ClusterTag    uint32                 `protobuf:"varint,7001,opt,name=cluster_tag,json=clusterTag,proto3" json:"cluster_tag,omitempty"`       // identifies the cluster in those leases
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -123,6 +125,20 @@ func (x *ConfigureRequest) GetLargeVolumes() bool {
 		return x.LargeVolumes
 	}
 	return false
+}
+
+func (x *ConfigureRequest) GetLeaseSlot() uint32 {
+	if x != nil {
+		return x.LeaseSlot
+	}
+	return 0
+}
+
+func (x *ConfigureRequest) GetClusterTag() uint32 {
+	if x != nil {
+		return x.ClusterTag
+	}
+	return 0
 }
 
 type ConfigureResponse struct {
@@ -483,7 +499,10 @@ type AttachRequest struct {
 	Coordinator *Coordinator           `protobuf:"bytes,7,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
 	Epoch       uint64                 `protobuf:"varint,8,opt,name=epoch,proto3" json:"epoch,omitempty"` // the volume's ownership epoch
 	// A directory of a shared file system to use instead of a LUN. Its marker file must contain id.
-	Directory     string `protobuf:"bytes,9,opt,name=directory,proto3" json:"directory,omitempty"`
+	Directory string `protobuf:"bytes,9,opt,name=directory,proto3" json:"directory,omitempty"`
+	// After a forced quorum, the first epoch of the new incarnation. Leases from this volume that belong to lower
+	// epochs are revoked before it is attached.
+	RevokeBelow   uint64 `protobuf:"varint,7000,opt,name=revoke_below,json=revokeBelow,proto3" json:"revoke_below,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -579,6 +598,13 @@ func (x *AttachRequest) GetDirectory() string {
 		return x.Directory
 	}
 	return ""
+}
+
+func (x *AttachRequest) GetRevokeBelow() uint64 {
+	if x != nil {
+		return x.RevokeBelow
+	}
+	return 0
 }
 
 type AttachResponse struct {
@@ -1918,6 +1944,524 @@ func (x *FenceKeyResponse) GetGeneration() uint32 {
 	return 0
 }
 
+type RevokeLeaseRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Node          uint64                 `protobuf:"varint,2,opt,name=node,proto3" json:"node,omitempty"`
+	NodeEpoch     uint64                 `protobuf:"varint,3,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"` // the last epoch whose lease is revoked
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevokeLeaseRequest) Reset() {
+	*x = RevokeLeaseRequest{}
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevokeLeaseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevokeLeaseRequest) ProtoMessage() {}
+
+func (x *RevokeLeaseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevokeLeaseRequest.ProtoReflect.Descriptor instead.
+func (*RevokeLeaseRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *RevokeLeaseRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *RevokeLeaseRequest) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *RevokeLeaseRequest) GetNodeEpoch() uint64 {
+	if x != nil {
+		return x.NodeEpoch
+	}
+	return 0
+}
+
+type RevokeLeaseResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevokeLeaseResponse) Reset() {
+	*x = RevokeLeaseResponse{}
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevokeLeaseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevokeLeaseResponse) ProtoMessage() {}
+
+func (x *RevokeLeaseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevokeLeaseResponse.ProtoReflect.Descriptor instead.
+func (*RevokeLeaseResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{32}
+}
+
+type SurveyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Nodes         []*SilentNode          `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SurveyRequest) Reset() {
+	*x = SurveyRequest{}
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SurveyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SurveyRequest) ProtoMessage() {}
+
+func (x *SurveyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SurveyRequest.ProtoReflect.Descriptor instead.
+func (*SurveyRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *SurveyRequest) GetNodes() []*SilentNode {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+type SilentNode struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	NodeEpoch     uint64                 `protobuf:"varint,2,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"`
+	LeaseSlot     uint32                 `protobuf:"varint,3,opt,name=lease_slot,json=leaseSlot,proto3" json:"lease_slot,omitempty"`
+	AskShutdown   bool                   `protobuf:"varint,4,opt,name=ask_shutdown,json=askShutdown,proto3" json:"ask_shutdown,omitempty"` // also ask the node to shut its guests down
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SilentNode) Reset() {
+	*x = SilentNode{}
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SilentNode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SilentNode) ProtoMessage() {}
+
+func (x *SilentNode) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SilentNode.ProtoReflect.Descriptor instead.
+func (*SilentNode) Descriptor() ([]byte, []int) {
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *SilentNode) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *SilentNode) GetNodeEpoch() uint64 {
+	if x != nil {
+		return x.NodeEpoch
+	}
+	return 0
+}
+
+func (x *SilentNode) GetLeaseSlot() uint32 {
+	if x != nil {
+		return x.LeaseSlot
+	}
+	return 0
+}
+
+func (x *SilentNode) GetAskShutdown() bool {
+	if x != nil {
+		return x.AskShutdown
+	}
+	return false
+}
+
+type SurveyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Read          bool                   `protobuf:"varint,1,opt,name=read,proto3" json:"read,omitempty"` // at least one volume has responded
+	Heartbeats    []*Heartbeat           `protobuf:"bytes,2,rep,name=heartbeats,proto3" json:"heartbeats,omitempty"`
+	Lapse         *Lapse                 `protobuf:"bytes,3,opt,name=lapse,proto3" json:"lapse,omitempty"` // as in StatusResponse
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SurveyResponse) Reset() {
+	*x = SurveyResponse{}
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SurveyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SurveyResponse) ProtoMessage() {}
+
+func (x *SurveyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SurveyResponse.ProtoReflect.Descriptor instead.
+func (*SurveyResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *SurveyResponse) GetRead() bool {
+	if x != nil {
+		return x.Read
+	}
+	return false
+}
+
+func (x *SurveyResponse) GetHeartbeats() []*Heartbeat {
+	if x != nil {
+		return x.Heartbeats
+	}
+	return nil
+}
+
+func (x *SurveyResponse) GetLapse() *Lapse {
+	if x != nil {
+		return x.Lapse
+	}
+	return nil
+}
+
+// Heartbeat is the newest storagelease.Heartbeat of a node on any volume.
+type Heartbeat struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	Counter       uint64                 `protobuf:"varint,2,opt,name=counter,proto3" json:"counter,omitempty"`
+	NoCarrier     bool                   `protobuf:"varint,3,opt,name=no_carrier,json=noCarrier,proto3" json:"no_carrier,omitempty"`
+	Holding       bool                   `protobuf:"varint,4,opt,name=holding,proto3" json:"holding,omitempty"`
+	Empty         bool                   `protobuf:"varint,5,opt,name=empty,proto3" json:"empty,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Heartbeat) Reset() {
+	*x = Heartbeat{}
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Heartbeat) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Heartbeat) ProtoMessage() {}
+
+func (x *Heartbeat) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
+func (*Heartbeat) Descriptor() ([]byte, []int) {
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *Heartbeat) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *Heartbeat) GetCounter() uint64 {
+	if x != nil {
+		return x.Counter
+	}
+	return 0
+}
+
+func (x *Heartbeat) GetNoCarrier() bool {
+	if x != nil {
+		return x.NoCarrier
+	}
+	return false
+}
+
+func (x *Heartbeat) GetHolding() bool {
+	if x != nil {
+		return x.Holding
+	}
+	return false
+}
+
+func (x *Heartbeat) GetEmpty() bool {
+	if x != nil {
+		return x.Empty
+	}
+	return false
+}
+
+type ResumeGroupsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lapse         uint64                 `protobuf:"varint,1,opt,name=lapse,proto3" json:"lapse,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeGroupsRequest) Reset() {
+	*x = ResumeGroupsRequest{}
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeGroupsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeGroupsRequest) ProtoMessage() {}
+
+func (x *ResumeGroupsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeGroupsRequest.ProtoReflect.Descriptor instead.
+func (*ResumeGroupsRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *ResumeGroupsRequest) GetLapse() uint64 {
+	if x != nil {
+		return x.Lapse
+	}
+	return 0
+}
+
+type ResumeGroupsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeGroupsResponse) Reset() {
+	*x = ResumeGroupsResponse{}
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeGroupsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeGroupsResponse) ProtoMessage() {}
+
+func (x *ResumeGroupsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeGroupsResponse.ProtoReflect.Descriptor instead.
+func (*ResumeGroupsResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{38}
+}
+
+// Lapse is a period in which the node had no lease from the leader.
+type Lapse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	BeganMsAgo    int64                  `protobuf:"varint,2,opt,name=began_ms_ago,json=beganMsAgo,proto3" json:"began_ms_ago,omitempty"`
+	LengthMs      int64                  `protobuf:"varint,3,opt,name=length_ms,json=lengthMs,proto3" json:"length_ms,omitempty"` // so far, unless it is over
+	Over          bool                   `protobuf:"varint,4,opt,name=over,proto3" json:"over,omitempty"`
+	HeldMs        int64                  `protobuf:"varint,5,opt,name=held_ms,json=heldMs,proto3" json:"held_ms,omitempty"`                  // how long the VMs were held, in all
+	HeldMachines  []string               `protobuf:"bytes,6,rep,name=held_machines,json=heldMachines,proto3" json:"held_machines,omitempty"` // the VMs that were held, sorted
+	Blackout      bool                   `protobuf:"varint,7,opt,name=blackout,proto3" json:"blackout,omitempty"`                            // for some of the time, no volume gave a lease either
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Lapse) Reset() {
+	*x = Lapse{}
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Lapse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Lapse) ProtoMessage() {}
+
+func (x *Lapse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Lapse.ProtoReflect.Descriptor instead.
+func (*Lapse) Descriptor() ([]byte, []int) {
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *Lapse) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Lapse) GetBeganMsAgo() int64 {
+	if x != nil {
+		return x.BeganMsAgo
+	}
+	return 0
+}
+
+func (x *Lapse) GetLengthMs() int64 {
+	if x != nil {
+		return x.LengthMs
+	}
+	return 0
+}
+
+func (x *Lapse) GetOver() bool {
+	if x != nil {
+		return x.Over
+	}
+	return false
+}
+
+func (x *Lapse) GetHeldMs() int64 {
+	if x != nil {
+		return x.HeldMs
+	}
+	return 0
+}
+
+func (x *Lapse) GetHeldMachines() []string {
+	if x != nil {
+		return x.HeldMachines
+	}
+	return nil
+}
+
+func (x *Lapse) GetBlackout() bool {
+	if x != nil {
+		return x.Blackout
+	}
+	return false
+}
+
 type EvictRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -1928,7 +2472,7 @@ type EvictRequest struct {
 
 func (x *EvictRequest) Reset() {
 	*x = EvictRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[31]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1940,7 +2484,7 @@ func (x *EvictRequest) String() string {
 func (*EvictRequest) ProtoMessage() {}
 
 func (x *EvictRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[31]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1953,7 +2497,7 @@ func (x *EvictRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvictRequest.ProtoReflect.Descriptor instead.
 func (*EvictRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{31}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *EvictRequest) GetVolume() string {
@@ -1978,7 +2522,7 @@ type EvictResponse struct {
 
 func (x *EvictResponse) Reset() {
 	*x = EvictResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[32]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2534,7 @@ func (x *EvictResponse) String() string {
 func (*EvictResponse) ProtoMessage() {}
 
 func (x *EvictResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[32]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2547,7 @@ func (x *EvictResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvictResponse.ProtoReflect.Descriptor instead.
 func (*EvictResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{32}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{41}
 }
 
 type ReleaseRequest struct {
@@ -2017,7 +2561,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[33]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2029,7 +2573,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[33]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2042,7 +2586,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{33}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReleaseRequest) GetPartly() bool {
@@ -2062,7 +2606,7 @@ type ReleaseResponse struct {
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[34]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2618,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[34]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2631,7 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{34}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReleaseResponse) GetKilled() int32 {
@@ -2112,7 +2656,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[35]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2124,7 +2668,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[35]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2137,7 +2681,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{35}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{44}
 }
 
 type StatusResponse struct {
@@ -2161,13 +2705,19 @@ type StatusResponse struct {
 	TakenAddresses      []*TakenAddress `protobuf:"bytes,720,rep,name=taken_addresses,json=takenAddresses,proto3" json:"taken_addresses,omitempty"`
 	Paths               []*LunPath      `protobuf:"bytes,1260,rep,name=paths,proto3" json:"paths,omitempty"`                                                           // the paths to LUNs that have several paths
 	RefusesLargeVolumes bool            `protobuf:"varint,1520,opt,name=refuses_large_volumes,json=refusesLargeVolumes,proto3" json:"refuses_large_volumes,omitempty"` // configured without large_volumes
+	LeaseSlot           *uint32         `protobuf:"varint,7000,opt,name=lease_slot,json=leaseSlot,proto3,oneof" json:"lease_slot,omitempty"`                           // as configured; unset: this noded knows no leases from the storage
+	Lapse               *Lapse          `protobuf:"bytes,7001,opt,name=lapse,proto3" json:"lapse,omitempty"`                                                           // the latest one in this epoch; unset: there was none
+	Holding             bool            `protobuf:"varint,7002,opt,name=holding,proto3" json:"holding,omitempty"`                                                      // the VMs are frozen
+	UnleasedVolumes     []string        `protobuf:"bytes,7003,rep,name=unleased_volumes,json=unleasedVolumes,proto3" json:"unleased_volumes,omitempty"`                // during a lapse, the volumes that give no lease either
+	GroupsStopped       bool            `protobuf:"varint,7004,opt,name=groups_stopped,json=groupsStopped,proto3" json:"groups_stopped,omitempty"`                     // a lapse has stopped the groups, and ResumeGroups was not called yet
+	ShutdownAsked       bool            `protobuf:"varint,7005,opt,name=shutdown_asked,json=shutdownAsked,proto3" json:"shutdown_asked,omitempty"`                     // the node is about to be fenced, and its guests should shut down
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[36]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2179,7 +2729,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[36]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2192,7 +2742,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{36}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StatusResponse) GetState() string {
@@ -2321,6 +2871,48 @@ func (x *StatusResponse) GetRefusesLargeVolumes() bool {
 	return false
 }
 
+func (x *StatusResponse) GetLeaseSlot() uint32 {
+	if x != nil && x.LeaseSlot != nil {
+		return *x.LeaseSlot
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetLapse() *Lapse {
+	if x != nil {
+		return x.Lapse
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetHolding() bool {
+	if x != nil {
+		return x.Holding
+	}
+	return false
+}
+
+func (x *StatusResponse) GetUnleasedVolumes() []string {
+	if x != nil {
+		return x.UnleasedVolumes
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetGroupsStopped() bool {
+	if x != nil {
+		return x.GroupsStopped
+	}
+	return false
+}
+
+func (x *StatusResponse) GetShutdownAsked() bool {
+	if x != nil {
+		return x.ShutdownAsked
+	}
+	return false
+}
+
 // LunPath is a disk.Path.
 type LunPath struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2336,7 +2928,7 @@ type LunPath struct {
 
 func (x *LunPath) Reset() {
 	*x = LunPath{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[37]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2348,7 +2940,7 @@ func (x *LunPath) String() string {
 func (*LunPath) ProtoMessage() {}
 
 func (x *LunPath) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[37]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2361,7 +2953,7 @@ func (x *LunPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LunPath.ProtoReflect.Descriptor instead.
 func (*LunPath) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{37}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *LunPath) GetLun() string {
@@ -2419,7 +3011,7 @@ type TakenAddress struct {
 
 func (x *TakenAddress) Reset() {
 	*x = TakenAddress{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[38]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2431,7 +3023,7 @@ func (x *TakenAddress) String() string {
 func (*TakenAddress) ProtoMessage() {}
 
 func (x *TakenAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[38]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2444,7 +3036,7 @@ func (x *TakenAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakenAddress.ProtoReflect.Descriptor instead.
 func (*TakenAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{38}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TakenAddress) GetId() uint64 {
@@ -2487,7 +3079,7 @@ type WatchdogStatus struct {
 
 func (x *WatchdogStatus) Reset() {
 	*x = WatchdogStatus{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[39]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2499,7 +3091,7 @@ func (x *WatchdogStatus) String() string {
 func (*WatchdogStatus) ProtoMessage() {}
 
 func (x *WatchdogStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[39]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2512,7 +3104,7 @@ func (x *WatchdogStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchdogStatus.ProtoReflect.Descriptor instead.
 func (*WatchdogStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{39}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *WatchdogStatus) GetDevice() string {
@@ -2549,7 +3141,7 @@ type LeaseStatus struct {
 
 func (x *LeaseStatus) Reset() {
 	*x = LeaseStatus{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[40]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2561,7 +3153,7 @@ func (x *LeaseStatus) String() string {
 func (*LeaseStatus) ProtoMessage() {}
 
 func (x *LeaseStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[40]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2574,7 +3166,7 @@ func (x *LeaseStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStatus.ProtoReflect.Descriptor instead.
 func (*LeaseStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{40}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LeaseStatus) GetValid() bool {
@@ -2641,7 +3233,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[41]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2653,7 +3245,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[41]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2666,7 +3258,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{41}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *VolumeStatus) GetName() string {
@@ -2814,7 +3406,7 @@ type Traffic struct {
 
 func (x *Traffic) Reset() {
 	*x = Traffic{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[42]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2826,7 +3418,7 @@ func (x *Traffic) String() string {
 func (*Traffic) ProtoMessage() {}
 
 func (x *Traffic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[42]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2839,7 +3431,7 @@ func (x *Traffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Traffic.ProtoReflect.Descriptor instead.
 func (*Traffic) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{42}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Traffic) GetReads() *Operations {
@@ -2874,7 +3466,7 @@ type Operations struct {
 
 func (x *Operations) Reset() {
 	*x = Operations{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[43]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2886,7 +3478,7 @@ func (x *Operations) String() string {
 func (*Operations) ProtoMessage() {}
 
 func (x *Operations) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[43]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2899,7 +3491,7 @@ func (x *Operations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operations.ProtoReflect.Descriptor instead.
 func (*Operations) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{43}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Operations) GetCounts() []uint64 {
@@ -2934,7 +3526,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[44]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2946,7 +3538,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[44]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2959,7 +3551,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{44}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Holder) GetNode() uint64 {
@@ -2988,7 +3580,7 @@ type Owing struct {
 
 func (x *Owing) Reset() {
 	*x = Owing{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[45]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3000,7 +3592,7 @@ func (x *Owing) String() string {
 func (*Owing) ProtoMessage() {}
 
 func (x *Owing) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[45]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3013,7 +3605,7 @@ func (x *Owing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owing.ProtoReflect.Descriptor instead.
 func (*Owing) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{45}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Owing) GetNode() uint64 {
@@ -3043,7 +3635,7 @@ type Pauses struct {
 
 func (x *Pauses) Reset() {
 	*x = Pauses{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[46]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3055,7 +3647,7 @@ func (x *Pauses) String() string {
 func (*Pauses) ProtoMessage() {}
 
 func (x *Pauses) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[46]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3068,7 +3660,7 @@ func (x *Pauses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pauses.ProtoReflect.Descriptor instead.
 func (*Pauses) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{46}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Pauses) GetCounts() []uint32 {
@@ -3111,7 +3703,7 @@ type HoldAddressRequest struct {
 
 func (x *HoldAddressRequest) Reset() {
 	*x = HoldAddressRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[47]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3123,7 +3715,7 @@ func (x *HoldAddressRequest) String() string {
 func (*HoldAddressRequest) ProtoMessage() {}
 
 func (x *HoldAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[47]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3136,7 +3728,7 @@ func (x *HoldAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldAddressRequest.ProtoReflect.Descriptor instead.
 func (*HoldAddressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{47}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *HoldAddressRequest) GetAddress() string {
@@ -3175,7 +3767,7 @@ type HoldAddressResponse struct {
 
 func (x *HoldAddressResponse) Reset() {
 	*x = HoldAddressResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[48]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3187,7 +3779,7 @@ func (x *HoldAddressResponse) String() string {
 func (*HoldAddressResponse) ProtoMessage() {}
 
 func (x *HoldAddressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[48]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3200,7 +3792,7 @@ func (x *HoldAddressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldAddressResponse.ProtoReflect.Descriptor instead.
 func (*HoldAddressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{48}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{57}
 }
 
 type DropAddressRequest struct {
@@ -3212,7 +3804,7 @@ type DropAddressRequest struct {
 
 func (x *DropAddressRequest) Reset() {
 	*x = DropAddressRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[49]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3224,7 +3816,7 @@ func (x *DropAddressRequest) String() string {
 func (*DropAddressRequest) ProtoMessage() {}
 
 func (x *DropAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[49]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3237,7 +3829,7 @@ func (x *DropAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropAddressRequest.ProtoReflect.Descriptor instead.
 func (*DropAddressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{49}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DropAddressRequest) GetAddress() string {
@@ -3255,7 +3847,7 @@ type DropAddressResponse struct {
 
 func (x *DropAddressResponse) Reset() {
 	*x = DropAddressResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[50]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3267,7 +3859,7 @@ func (x *DropAddressResponse) String() string {
 func (*DropAddressResponse) ProtoMessage() {}
 
 func (x *DropAddressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[50]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3280,7 +3872,7 @@ func (x *DropAddressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropAddressResponse.ProtoReflect.Descriptor instead.
 func (*DropAddressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{50}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{59}
 }
 
 type AttachDiskRequest struct {
@@ -3299,7 +3891,7 @@ type AttachDiskRequest struct {
 
 func (x *AttachDiskRequest) Reset() {
 	*x = AttachDiskRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[51]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3311,7 +3903,7 @@ func (x *AttachDiskRequest) String() string {
 func (*AttachDiskRequest) ProtoMessage() {}
 
 func (x *AttachDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[51]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3324,7 +3916,7 @@ func (x *AttachDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachDiskRequest.ProtoReflect.Descriptor instead.
 func (*AttachDiskRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{51}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AttachDiskRequest) GetName() string {
@@ -3392,7 +3984,7 @@ type AttachDiskResponse struct {
 
 func (x *AttachDiskResponse) Reset() {
 	*x = AttachDiskResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[52]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3404,7 +3996,7 @@ func (x *AttachDiskResponse) String() string {
 func (*AttachDiskResponse) ProtoMessage() {}
 
 func (x *AttachDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[52]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3417,7 +4009,7 @@ func (x *AttachDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachDiskResponse.ProtoReflect.Descriptor instead.
 func (*AttachDiskResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{52}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *AttachDiskResponse) GetPath() string {
@@ -3437,7 +4029,7 @@ type DetachDiskRequest struct {
 
 func (x *DetachDiskRequest) Reset() {
 	*x = DetachDiskRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[53]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3449,7 +4041,7 @@ func (x *DetachDiskRequest) String() string {
 func (*DetachDiskRequest) ProtoMessage() {}
 
 func (x *DetachDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[53]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3462,7 +4054,7 @@ func (x *DetachDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachDiskRequest.ProtoReflect.Descriptor instead.
 func (*DetachDiskRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{53}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DetachDiskRequest) GetName() string {
@@ -3487,7 +4079,7 @@ type DetachDiskResponse struct {
 
 func (x *DetachDiskResponse) Reset() {
 	*x = DetachDiskResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[54]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3499,7 +4091,7 @@ func (x *DetachDiskResponse) String() string {
 func (*DetachDiskResponse) ProtoMessage() {}
 
 func (x *DetachDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[54]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3512,7 +4104,7 @@ func (x *DetachDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachDiskResponse.ProtoReflect.Descriptor instead.
 func (*DetachDiskResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{54}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{63}
 }
 
 // DiskStatus is a group's disk that is attached here.
@@ -3527,7 +4119,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[55]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3539,7 +4131,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[55]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3552,7 +4144,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{55}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DiskStatus) GetName() string {
@@ -3588,7 +4180,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[56]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3600,7 +4192,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[56]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3613,7 +4205,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{56}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RenewRequest) GetClusterId() string {
@@ -3658,7 +4250,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[57]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3670,7 +4262,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[57]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3683,7 +4275,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{57}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RenewResponse) GetGranted() bool {
@@ -3732,7 +4324,7 @@ var File_cluster_keeper_keeperpb_keeper_proto protoreflect.FileDescriptor
 
 const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\n" +
-	"$cluster/keeper/keeperpb/keeper.proto\x12\x11quorate.keeper.v1\x1a$cluster/access/accesspb/access.proto\"\x8b\x02\n" +
+	"$cluster/keeper/keeperpb/keeper.proto\x12\x11quorate.keeper.v1\x1a$cluster/access/accesspb/access.proto\"\xcd\x02\n" +
 	"\x10ConfigureRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -3744,7 +4336,11 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"leasePeers\x12\x19\n" +
 	"\blease_ms\x18\x06 \x01(\x03R\aleaseMs\x12!\n" +
 	"\fheartbeat_ms\x18\a \x01(\x03R\vheartbeatMs\x12$\n" +
-	"\rlarge_volumes\x18\xf0\v \x01(\bR\flargeVolumes\"\x13\n" +
+	"\rlarge_volumes\x18\xf0\v \x01(\bR\flargeVolumes\x12\x1e\n" +
+	"\n" +
+	"lease_slot\x18\xd86 \x01(\rR\tleaseSlot\x12 \n" +
+	"\vcluster_tag\x18\xd96 \x01(\rR\n" +
+	"clusterTag\"\x13\n" +
 	"\x11ConfigureResponse\"\xaf\x01\n" +
 	"\fTrustRequest\x12F\n" +
 	"\amembers\x18\x01 \x03(\v2,.quorate.keeper.v1.TrustRequest.MembersEntryR\amembers\x12\x1b\n" +
@@ -3770,7 +4366,7 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\x03key\x182 \x01(\x04R\x03key\"<\n" +
 	"\vCoordinator\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x14\n" +
-	"\x05addrs\x18\x02 \x03(\tR\x05addrs\"\x91\x02\n" +
+	"\x05addrs\x18\x02 \x03(\tR\x05addrs\"\xb5\x02\n" +
 	"\rAttachRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12(\n" +
@@ -3780,7 +4376,8 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\x04type\x18\x06 \x01(\rR\x04type\x12@\n" +
 	"\vcoordinator\x18\a \x01(\v2\x1e.quorate.keeper.v1.CoordinatorR\vcoordinator\x12\x14\n" +
 	"\x05epoch\x18\b \x01(\x04R\x05epoch\x12\x1c\n" +
-	"\tdirectory\x18\t \x01(\tR\tdirectory\"$\n" +
+	"\tdirectory\x18\t \x01(\tR\tdirectory\x12\"\n" +
+	"\frevoke_below\x18\xd86 \x01(\x04R\vrevokeBelow\"$\n" +
 	"\x0eAttachResponse\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\"t\n" +
 	"\rDetachRequest\x12\x16\n" +
@@ -3878,7 +4475,48 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\x10FenceKeyResponse\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\rR\n" +
-	"generation\"?\n" +
+	"generation\"_\n" +
+	"\x12RevokeLeaseRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\x04R\x04node\x12\x1d\n" +
+	"\n" +
+	"node_epoch\x18\x03 \x01(\x04R\tnodeEpoch\"\x15\n" +
+	"\x13RevokeLeaseResponse\"D\n" +
+	"\rSurveyRequest\x123\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x1d.quorate.keeper.v1.SilentNodeR\x05nodes\"\x81\x01\n" +
+	"\n" +
+	"SilentNode\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x1d\n" +
+	"\n" +
+	"node_epoch\x18\x02 \x01(\x04R\tnodeEpoch\x12\x1d\n" +
+	"\n" +
+	"lease_slot\x18\x03 \x01(\rR\tleaseSlot\x12!\n" +
+	"\fask_shutdown\x18\x04 \x01(\bR\vaskShutdown\"\x92\x01\n" +
+	"\x0eSurveyResponse\x12\x12\n" +
+	"\x04read\x18\x01 \x01(\bR\x04read\x12<\n" +
+	"\n" +
+	"heartbeats\x18\x02 \x03(\v2\x1c.quorate.keeper.v1.HeartbeatR\n" +
+	"heartbeats\x12.\n" +
+	"\x05lapse\x18\x03 \x01(\v2\x18.quorate.keeper.v1.LapseR\x05lapse\"\x88\x01\n" +
+	"\tHeartbeat\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x18\n" +
+	"\acounter\x18\x02 \x01(\x04R\acounter\x12\x1d\n" +
+	"\n" +
+	"no_carrier\x18\x03 \x01(\bR\tnoCarrier\x12\x18\n" +
+	"\aholding\x18\x04 \x01(\bR\aholding\x12\x14\n" +
+	"\x05empty\x18\x05 \x01(\bR\x05empty\"+\n" +
+	"\x13ResumeGroupsRequest\x12\x14\n" +
+	"\x05lapse\x18\x01 \x01(\x04R\x05lapse\"\x16\n" +
+	"\x14ResumeGroupsResponse\"\xc4\x01\n" +
+	"\x05Lapse\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12 \n" +
+	"\fbegan_ms_ago\x18\x02 \x01(\x03R\n" +
+	"beganMsAgo\x12\x1b\n" +
+	"\tlength_ms\x18\x03 \x01(\x03R\blengthMs\x12\x12\n" +
+	"\x04over\x18\x04 \x01(\bR\x04over\x12\x17\n" +
+	"\aheld_ms\x18\x05 \x01(\x03R\x06heldMs\x12#\n" +
+	"\rheld_machines\x18\x06 \x03(\tR\fheldMachines\x12\x1a\n" +
+	"\bblackout\x18\a \x01(\bR\bblackout\"?\n" +
 	"\fEvictRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\"\x0f\n" +
@@ -3888,7 +4526,7 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\x0fReleaseResponse\x12\x16\n" +
 	"\x06killed\x18\x01 \x01(\x05R\x06killed\x12\x1c\n" +
 	"\tunsettled\x18\x02 \x03(\tR\tunsettled\"\x0f\n" +
-	"\rStatusRequest\"\xdd\x05\n" +
+	"\rStatusRequest\"\xd9\a\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x124\n" +
@@ -3909,7 +4547,15 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\x06listen\x18\xf8\x05 \x01(\tR\x06listen\x12I\n" +
 	"\x0ftaken_addresses\x18\xd0\x05 \x03(\v2\x1f.quorate.keeper.v1.TakenAddressR\x0etakenAddresses\x121\n" +
 	"\x05paths\x18\xec\t \x03(\v2\x1a.quorate.keeper.v1.LunPathR\x05paths\x123\n" +
-	"\x15refuses_large_volumes\x18\xf0\v \x01(\bR\x13refusesLargeVolumes\"\x98\x01\n" +
+	"\x15refuses_large_volumes\x18\xf0\v \x01(\bR\x13refusesLargeVolumes\x12#\n" +
+	"\n" +
+	"lease_slot\x18\xd86 \x01(\rH\x00R\tleaseSlot\x88\x01\x01\x12/\n" +
+	"\x05lapse\x18\xd96 \x01(\v2\x18.quorate.keeper.v1.LapseR\x05lapse\x12\x19\n" +
+	"\aholding\x18\xda6 \x01(\bR\aholding\x12*\n" +
+	"\x10unleased_volumes\x18\xdb6 \x03(\tR\x0funleasedVolumes\x12&\n" +
+	"\x0egroups_stopped\x18\xdc6 \x01(\bR\rgroupsStopped\x12&\n" +
+	"\x0eshutdown_asked\x18\xdd6 \x01(\bR\rshutdownAskedB\r\n" +
+	"\v_lease_slot\"\x98\x01\n" +
 	"\aLunPath\x12\x10\n" +
 	"\x03lun\x18\x01 \x01(\tR\x03lun\x12\x16\n" +
 	"\x06portal\x18\x02 \x01(\tR\x06portal\x12\x14\n" +
@@ -4024,7 +4670,7 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\blease_ms\x18\x04 \x01(\x03R\aleaseMs\x12\x1f\n" +
 	"\vleader_addr\x18\x05 \x01(\tR\n" +
 	"leaderAddr\x12!\n" +
-	"\fleader_addrs\x182 \x03(\tR\vleaderAddrs2\xb8\x0e\n" +
+	"\fleader_addrs\x182 \x03(\tR\vleaderAddrs2\xde\x10\n" +
 	"\rKeeperService\x12^\n" +
 	"\tConfigure\x12#.quorate.keeper.v1.ConfigureRequest\x1a$.quorate.keeper.v1.ConfigureResponse\"\x06\x82\xb5\x18\x02(\x01\x12U\n" +
 	"\x06Attach\x12 .quorate.keeper.v1.AttachRequest\x1a!.quorate.keeper.v1.AttachResponse\"\x06\x82\xb5\x18\x02(\x01\x12U\n" +
@@ -4039,7 +4685,10 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\bSetUnmap\x12\".quorate.keeper.v1.SetUnmapRequest\x1a#.quorate.keeper.v1.SetUnmapResponse\"\x06\x82\xb5\x18\x02(\x01\x12^\n" +
 	"\tTestUnmap\x12#.quorate.keeper.v1.TestUnmapRequest\x1a$.quorate.keeper.v1.TestUnmapResponse\"\x06\x82\xb5\x18\x02(\x01\x12U\n" +
 	"\x06Format\x12 .quorate.keeper.v1.FormatRequest\x1a!.quorate.keeper.v1.FormatResponse\"\x06\x82\xb5\x18\x02(\x01\x12[\n" +
-	"\bFenceKey\x12\".quorate.keeper.v1.FenceKeyRequest\x1a#.quorate.keeper.v1.FenceKeyResponse\"\x06\x82\xb5\x18\x02(\x01\x12R\n" +
+	"\bFenceKey\x12\".quorate.keeper.v1.FenceKeyRequest\x1a#.quorate.keeper.v1.FenceKeyResponse\"\x06\x82\xb5\x18\x02(\x01\x12d\n" +
+	"\vRevokeLease\x12%.quorate.keeper.v1.RevokeLeaseRequest\x1a&.quorate.keeper.v1.RevokeLeaseResponse\"\x06\x82\xb5\x18\x02(\x01\x12U\n" +
+	"\x06Survey\x12 .quorate.keeper.v1.SurveyRequest\x1a!.quorate.keeper.v1.SurveyResponse\"\x06\x82\xb5\x18\x02(\x01\x12g\n" +
+	"\fResumeGroups\x12&.quorate.keeper.v1.ResumeGroupsRequest\x1a'.quorate.keeper.v1.ResumeGroupsResponse\"\x06\x82\xb5\x18\x02(\x01\x12R\n" +
 	"\x05Evict\x12\x1f.quorate.keeper.v1.EvictRequest\x1a .quorate.keeper.v1.EvictResponse\"\x06\x82\xb5\x18\x02(\x01\x12X\n" +
 	"\aRelease\x12!.quorate.keeper.v1.ReleaseRequest\x1a\".quorate.keeper.v1.ReleaseResponse\"\x06\x82\xb5\x18\x02(\x01\x12U\n" +
 	"\x06Status\x12 .quorate.keeper.v1.StatusRequest\x1a!.quorate.keeper.v1.StatusResponse\"\x06\x82\xb5\x18\x02(\x01\x12d\n" +
@@ -4065,140 +4714,159 @@ func file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP() []byte {
 	return file_cluster_keeper_keeperpb_keeper_proto_rawDescData
 }
 
-var file_cluster_keeper_keeperpb_keeper_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
+var file_cluster_keeper_keeperpb_keeper_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_cluster_keeper_keeperpb_keeper_proto_goTypes = []any{
-	(*ConfigureRequest)(nil),    // 0: quorate.keeper.v1.ConfigureRequest
-	(*ConfigureResponse)(nil),   // 1: quorate.keeper.v1.ConfigureResponse
-	(*TrustRequest)(nil),        // 2: quorate.keeper.v1.TrustRequest
-	(*TrustResponse)(nil),       // 3: quorate.keeper.v1.TrustResponse
-	(*Lun)(nil),                 // 4: quorate.keeper.v1.Lun
-	(*Session)(nil),             // 5: quorate.keeper.v1.Session
-	(*Coordinator)(nil),         // 6: quorate.keeper.v1.Coordinator
-	(*AttachRequest)(nil),       // 7: quorate.keeper.v1.AttachRequest
-	(*AttachResponse)(nil),      // 8: quorate.keeper.v1.AttachResponse
-	(*DetachRequest)(nil),       // 9: quorate.keeper.v1.DetachRequest
-	(*DetachResponse)(nil),      // 10: quorate.keeper.v1.DetachResponse
-	(*CoordinateRequest)(nil),   // 11: quorate.keeper.v1.CoordinateRequest
-	(*CoordinateResponse)(nil),  // 12: quorate.keeper.v1.CoordinateResponse
-	(*RelinquishRequest)(nil),   // 13: quorate.keeper.v1.RelinquishRequest
-	(*RelinquishResponse)(nil),  // 14: quorate.keeper.v1.RelinquishResponse
-	(*CheckRequest)(nil),        // 15: quorate.keeper.v1.CheckRequest
-	(*CheckResponse)(nil),       // 16: quorate.keeper.v1.CheckResponse
-	(*Finding)(nil),             // 17: quorate.keeper.v1.Finding
-	(*AdoptRequest)(nil),        // 18: quorate.keeper.v1.AdoptRequest
-	(*AdoptResponse)(nil),       // 19: quorate.keeper.v1.AdoptResponse
-	(*GrowRequest)(nil),         // 20: quorate.keeper.v1.GrowRequest
-	(*GrowResponse)(nil),        // 21: quorate.keeper.v1.GrowResponse
-	(*SetUnmapRequest)(nil),     // 22: quorate.keeper.v1.SetUnmapRequest
-	(*SetUnmapResponse)(nil),    // 23: quorate.keeper.v1.SetUnmapResponse
-	(*TestUnmapRequest)(nil),    // 24: quorate.keeper.v1.TestUnmapRequest
-	(*TestUnmapResponse)(nil),   // 25: quorate.keeper.v1.TestUnmapResponse
-	(*UnmapStatus)(nil),         // 26: quorate.keeper.v1.UnmapStatus
-	(*FormatRequest)(nil),       // 27: quorate.keeper.v1.FormatRequest
-	(*FormatResponse)(nil),      // 28: quorate.keeper.v1.FormatResponse
-	(*FenceKeyRequest)(nil),     // 29: quorate.keeper.v1.FenceKeyRequest
-	(*FenceKeyResponse)(nil),    // 30: quorate.keeper.v1.FenceKeyResponse
-	(*EvictRequest)(nil),        // 31: quorate.keeper.v1.EvictRequest
-	(*EvictResponse)(nil),       // 32: quorate.keeper.v1.EvictResponse
-	(*ReleaseRequest)(nil),      // 33: quorate.keeper.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),     // 34: quorate.keeper.v1.ReleaseResponse
-	(*StatusRequest)(nil),       // 35: quorate.keeper.v1.StatusRequest
-	(*StatusResponse)(nil),      // 36: quorate.keeper.v1.StatusResponse
-	(*LunPath)(nil),             // 37: quorate.keeper.v1.LunPath
-	(*TakenAddress)(nil),        // 38: quorate.keeper.v1.TakenAddress
-	(*WatchdogStatus)(nil),      // 39: quorate.keeper.v1.WatchdogStatus
-	(*LeaseStatus)(nil),         // 40: quorate.keeper.v1.LeaseStatus
-	(*VolumeStatus)(nil),        // 41: quorate.keeper.v1.VolumeStatus
-	(*Traffic)(nil),             // 42: quorate.keeper.v1.Traffic
-	(*Operations)(nil),          // 43: quorate.keeper.v1.Operations
-	(*Holder)(nil),              // 44: quorate.keeper.v1.Holder
-	(*Owing)(nil),               // 45: quorate.keeper.v1.Owing
-	(*Pauses)(nil),              // 46: quorate.keeper.v1.Pauses
-	(*HoldAddressRequest)(nil),  // 47: quorate.keeper.v1.HoldAddressRequest
-	(*HoldAddressResponse)(nil), // 48: quorate.keeper.v1.HoldAddressResponse
-	(*DropAddressRequest)(nil),  // 49: quorate.keeper.v1.DropAddressRequest
-	(*DropAddressResponse)(nil), // 50: quorate.keeper.v1.DropAddressResponse
-	(*AttachDiskRequest)(nil),   // 51: quorate.keeper.v1.AttachDiskRequest
-	(*AttachDiskResponse)(nil),  // 52: quorate.keeper.v1.AttachDiskResponse
-	(*DetachDiskRequest)(nil),   // 53: quorate.keeper.v1.DetachDiskRequest
-	(*DetachDiskResponse)(nil),  // 54: quorate.keeper.v1.DetachDiskResponse
-	(*DiskStatus)(nil),          // 55: quorate.keeper.v1.DiskStatus
-	(*RenewRequest)(nil),        // 56: quorate.keeper.v1.RenewRequest
-	(*RenewResponse)(nil),       // 57: quorate.keeper.v1.RenewResponse
-	nil,                         // 58: quorate.keeper.v1.TrustRequest.MembersEntry
-	nil,                         // 59: quorate.keeper.v1.CoordinateRequest.UntilEntry
+	(*ConfigureRequest)(nil),     // 0: quorate.keeper.v1.ConfigureRequest
+	(*ConfigureResponse)(nil),    // 1: quorate.keeper.v1.ConfigureResponse
+	(*TrustRequest)(nil),         // 2: quorate.keeper.v1.TrustRequest
+	(*TrustResponse)(nil),        // 3: quorate.keeper.v1.TrustResponse
+	(*Lun)(nil),                  // 4: quorate.keeper.v1.Lun
+	(*Session)(nil),              // 5: quorate.keeper.v1.Session
+	(*Coordinator)(nil),          // 6: quorate.keeper.v1.Coordinator
+	(*AttachRequest)(nil),        // 7: quorate.keeper.v1.AttachRequest
+	(*AttachResponse)(nil),       // 8: quorate.keeper.v1.AttachResponse
+	(*DetachRequest)(nil),        // 9: quorate.keeper.v1.DetachRequest
+	(*DetachResponse)(nil),       // 10: quorate.keeper.v1.DetachResponse
+	(*CoordinateRequest)(nil),    // 11: quorate.keeper.v1.CoordinateRequest
+	(*CoordinateResponse)(nil),   // 12: quorate.keeper.v1.CoordinateResponse
+	(*RelinquishRequest)(nil),    // 13: quorate.keeper.v1.RelinquishRequest
+	(*RelinquishResponse)(nil),   // 14: quorate.keeper.v1.RelinquishResponse
+	(*CheckRequest)(nil),         // 15: quorate.keeper.v1.CheckRequest
+	(*CheckResponse)(nil),        // 16: quorate.keeper.v1.CheckResponse
+	(*Finding)(nil),              // 17: quorate.keeper.v1.Finding
+	(*AdoptRequest)(nil),         // 18: quorate.keeper.v1.AdoptRequest
+	(*AdoptResponse)(nil),        // 19: quorate.keeper.v1.AdoptResponse
+	(*GrowRequest)(nil),          // 20: quorate.keeper.v1.GrowRequest
+	(*GrowResponse)(nil),         // 21: quorate.keeper.v1.GrowResponse
+	(*SetUnmapRequest)(nil),      // 22: quorate.keeper.v1.SetUnmapRequest
+	(*SetUnmapResponse)(nil),     // 23: quorate.keeper.v1.SetUnmapResponse
+	(*TestUnmapRequest)(nil),     // 24: quorate.keeper.v1.TestUnmapRequest
+	(*TestUnmapResponse)(nil),    // 25: quorate.keeper.v1.TestUnmapResponse
+	(*UnmapStatus)(nil),          // 26: quorate.keeper.v1.UnmapStatus
+	(*FormatRequest)(nil),        // 27: quorate.keeper.v1.FormatRequest
+	(*FormatResponse)(nil),       // 28: quorate.keeper.v1.FormatResponse
+	(*FenceKeyRequest)(nil),      // 29: quorate.keeper.v1.FenceKeyRequest
+	(*FenceKeyResponse)(nil),     // 30: quorate.keeper.v1.FenceKeyResponse
+	(*RevokeLeaseRequest)(nil),   // 31: quorate.keeper.v1.RevokeLeaseRequest
+	(*RevokeLeaseResponse)(nil),  // 32: quorate.keeper.v1.RevokeLeaseResponse
+	(*SurveyRequest)(nil),        // 33: quorate.keeper.v1.SurveyRequest
+	(*SilentNode)(nil),           // 34: quorate.keeper.v1.SilentNode
+	(*SurveyResponse)(nil),       // 35: quorate.keeper.v1.SurveyResponse
+	(*Heartbeat)(nil),            // 36: quorate.keeper.v1.Heartbeat
+	(*ResumeGroupsRequest)(nil),  // 37: quorate.keeper.v1.ResumeGroupsRequest
+	(*ResumeGroupsResponse)(nil), // 38: quorate.keeper.v1.ResumeGroupsResponse
+	(*Lapse)(nil),                // 39: quorate.keeper.v1.Lapse
+	(*EvictRequest)(nil),         // 40: quorate.keeper.v1.EvictRequest
+	(*EvictResponse)(nil),        // 41: quorate.keeper.v1.EvictResponse
+	(*ReleaseRequest)(nil),       // 42: quorate.keeper.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),      // 43: quorate.keeper.v1.ReleaseResponse
+	(*StatusRequest)(nil),        // 44: quorate.keeper.v1.StatusRequest
+	(*StatusResponse)(nil),       // 45: quorate.keeper.v1.StatusResponse
+	(*LunPath)(nil),              // 46: quorate.keeper.v1.LunPath
+	(*TakenAddress)(nil),         // 47: quorate.keeper.v1.TakenAddress
+	(*WatchdogStatus)(nil),       // 48: quorate.keeper.v1.WatchdogStatus
+	(*LeaseStatus)(nil),          // 49: quorate.keeper.v1.LeaseStatus
+	(*VolumeStatus)(nil),         // 50: quorate.keeper.v1.VolumeStatus
+	(*Traffic)(nil),              // 51: quorate.keeper.v1.Traffic
+	(*Operations)(nil),           // 52: quorate.keeper.v1.Operations
+	(*Holder)(nil),               // 53: quorate.keeper.v1.Holder
+	(*Owing)(nil),                // 54: quorate.keeper.v1.Owing
+	(*Pauses)(nil),               // 55: quorate.keeper.v1.Pauses
+	(*HoldAddressRequest)(nil),   // 56: quorate.keeper.v1.HoldAddressRequest
+	(*HoldAddressResponse)(nil),  // 57: quorate.keeper.v1.HoldAddressResponse
+	(*DropAddressRequest)(nil),   // 58: quorate.keeper.v1.DropAddressRequest
+	(*DropAddressResponse)(nil),  // 59: quorate.keeper.v1.DropAddressResponse
+	(*AttachDiskRequest)(nil),    // 60: quorate.keeper.v1.AttachDiskRequest
+	(*AttachDiskResponse)(nil),   // 61: quorate.keeper.v1.AttachDiskResponse
+	(*DetachDiskRequest)(nil),    // 62: quorate.keeper.v1.DetachDiskRequest
+	(*DetachDiskResponse)(nil),   // 63: quorate.keeper.v1.DetachDiskResponse
+	(*DiskStatus)(nil),           // 64: quorate.keeper.v1.DiskStatus
+	(*RenewRequest)(nil),         // 65: quorate.keeper.v1.RenewRequest
+	(*RenewResponse)(nil),        // 66: quorate.keeper.v1.RenewResponse
+	nil,                          // 67: quorate.keeper.v1.TrustRequest.MembersEntry
+	nil,                          // 68: quorate.keeper.v1.CoordinateRequest.UntilEntry
 }
 var file_cluster_keeper_keeperpb_keeper_proto_depIdxs = []int32{
-	58, // 0: quorate.keeper.v1.TrustRequest.members:type_name -> quorate.keeper.v1.TrustRequest.MembersEntry
+	67, // 0: quorate.keeper.v1.TrustRequest.members:type_name -> quorate.keeper.v1.TrustRequest.MembersEntry
 	4,  // 1: quorate.keeper.v1.AttachRequest.lun:type_name -> quorate.keeper.v1.Lun
 	6,  // 2: quorate.keeper.v1.AttachRequest.coordinator:type_name -> quorate.keeper.v1.Coordinator
-	59, // 3: quorate.keeper.v1.CoordinateRequest.until:type_name -> quorate.keeper.v1.CoordinateRequest.UntilEntry
+	68, // 3: quorate.keeper.v1.CoordinateRequest.until:type_name -> quorate.keeper.v1.CoordinateRequest.UntilEntry
 	4,  // 4: quorate.keeper.v1.CheckRequest.lun:type_name -> quorate.keeper.v1.Lun
 	17, // 5: quorate.keeper.v1.CheckResponse.findings:type_name -> quorate.keeper.v1.Finding
 	4,  // 6: quorate.keeper.v1.AdoptRequest.lun:type_name -> quorate.keeper.v1.Lun
 	4,  // 7: quorate.keeper.v1.FormatRequest.lun:type_name -> quorate.keeper.v1.Lun
-	40, // 8: quorate.keeper.v1.StatusResponse.lease:type_name -> quorate.keeper.v1.LeaseStatus
-	41, // 9: quorate.keeper.v1.StatusResponse.volumes:type_name -> quorate.keeper.v1.VolumeStatus
-	39, // 10: quorate.keeper.v1.StatusResponse.watchdog:type_name -> quorate.keeper.v1.WatchdogStatus
-	55, // 11: quorate.keeper.v1.StatusResponse.disks:type_name -> quorate.keeper.v1.DiskStatus
-	38, // 12: quorate.keeper.v1.StatusResponse.taken_addresses:type_name -> quorate.keeper.v1.TakenAddress
-	37, // 13: quorate.keeper.v1.StatusResponse.paths:type_name -> quorate.keeper.v1.LunPath
-	46, // 14: quorate.keeper.v1.VolumeStatus.pauses:type_name -> quorate.keeper.v1.Pauses
-	45, // 15: quorate.keeper.v1.VolumeStatus.owing:type_name -> quorate.keeper.v1.Owing
-	44, // 16: quorate.keeper.v1.VolumeStatus.holders:type_name -> quorate.keeper.v1.Holder
-	42, // 17: quorate.keeper.v1.VolumeStatus.traffic:type_name -> quorate.keeper.v1.Traffic
-	26, // 18: quorate.keeper.v1.VolumeStatus.unmap:type_name -> quorate.keeper.v1.UnmapStatus
-	43, // 19: quorate.keeper.v1.Traffic.reads:type_name -> quorate.keeper.v1.Operations
-	43, // 20: quorate.keeper.v1.Traffic.writes:type_name -> quorate.keeper.v1.Operations
-	43, // 21: quorate.keeper.v1.Traffic.syncs:type_name -> quorate.keeper.v1.Operations
-	4,  // 22: quorate.keeper.v1.AttachDiskRequest.lun:type_name -> quorate.keeper.v1.Lun
-	0,  // 23: quorate.keeper.v1.KeeperService.Configure:input_type -> quorate.keeper.v1.ConfigureRequest
-	7,  // 24: quorate.keeper.v1.KeeperService.Attach:input_type -> quorate.keeper.v1.AttachRequest
-	9,  // 25: quorate.keeper.v1.KeeperService.Detach:input_type -> quorate.keeper.v1.DetachRequest
-	11, // 26: quorate.keeper.v1.KeeperService.Coordinate:input_type -> quorate.keeper.v1.CoordinateRequest
-	13, // 27: quorate.keeper.v1.KeeperService.Relinquish:input_type -> quorate.keeper.v1.RelinquishRequest
-	15, // 28: quorate.keeper.v1.KeeperService.Check:input_type -> quorate.keeper.v1.CheckRequest
-	18, // 29: quorate.keeper.v1.KeeperService.Adopt:input_type -> quorate.keeper.v1.AdoptRequest
-	20, // 30: quorate.keeper.v1.KeeperService.Grow:input_type -> quorate.keeper.v1.GrowRequest
-	22, // 31: quorate.keeper.v1.KeeperService.SetUnmap:input_type -> quorate.keeper.v1.SetUnmapRequest
-	24, // 32: quorate.keeper.v1.KeeperService.TestUnmap:input_type -> quorate.keeper.v1.TestUnmapRequest
-	27, // 33: quorate.keeper.v1.KeeperService.Format:input_type -> quorate.keeper.v1.FormatRequest
-	29, // 34: quorate.keeper.v1.KeeperService.FenceKey:input_type -> quorate.keeper.v1.FenceKeyRequest
-	31, // 35: quorate.keeper.v1.KeeperService.Evict:input_type -> quorate.keeper.v1.EvictRequest
-	33, // 36: quorate.keeper.v1.KeeperService.Release:input_type -> quorate.keeper.v1.ReleaseRequest
-	35, // 37: quorate.keeper.v1.KeeperService.Status:input_type -> quorate.keeper.v1.StatusRequest
-	47, // 38: quorate.keeper.v1.KeeperService.HoldAddress:input_type -> quorate.keeper.v1.HoldAddressRequest
-	49, // 39: quorate.keeper.v1.KeeperService.DropAddress:input_type -> quorate.keeper.v1.DropAddressRequest
-	51, // 40: quorate.keeper.v1.KeeperService.AttachDisk:input_type -> quorate.keeper.v1.AttachDiskRequest
-	53, // 41: quorate.keeper.v1.KeeperService.DetachDisk:input_type -> quorate.keeper.v1.DetachDiskRequest
-	2,  // 42: quorate.keeper.v1.KeeperService.Trust:input_type -> quorate.keeper.v1.TrustRequest
-	56, // 43: quorate.keeper.v1.LeaseService.Renew:input_type -> quorate.keeper.v1.RenewRequest
-	1,  // 44: quorate.keeper.v1.KeeperService.Configure:output_type -> quorate.keeper.v1.ConfigureResponse
-	8,  // 45: quorate.keeper.v1.KeeperService.Attach:output_type -> quorate.keeper.v1.AttachResponse
-	10, // 46: quorate.keeper.v1.KeeperService.Detach:output_type -> quorate.keeper.v1.DetachResponse
-	12, // 47: quorate.keeper.v1.KeeperService.Coordinate:output_type -> quorate.keeper.v1.CoordinateResponse
-	14, // 48: quorate.keeper.v1.KeeperService.Relinquish:output_type -> quorate.keeper.v1.RelinquishResponse
-	16, // 49: quorate.keeper.v1.KeeperService.Check:output_type -> quorate.keeper.v1.CheckResponse
-	19, // 50: quorate.keeper.v1.KeeperService.Adopt:output_type -> quorate.keeper.v1.AdoptResponse
-	21, // 51: quorate.keeper.v1.KeeperService.Grow:output_type -> quorate.keeper.v1.GrowResponse
-	23, // 52: quorate.keeper.v1.KeeperService.SetUnmap:output_type -> quorate.keeper.v1.SetUnmapResponse
-	25, // 53: quorate.keeper.v1.KeeperService.TestUnmap:output_type -> quorate.keeper.v1.TestUnmapResponse
-	28, // 54: quorate.keeper.v1.KeeperService.Format:output_type -> quorate.keeper.v1.FormatResponse
-	30, // 55: quorate.keeper.v1.KeeperService.FenceKey:output_type -> quorate.keeper.v1.FenceKeyResponse
-	32, // 56: quorate.keeper.v1.KeeperService.Evict:output_type -> quorate.keeper.v1.EvictResponse
-	34, // 57: quorate.keeper.v1.KeeperService.Release:output_type -> quorate.keeper.v1.ReleaseResponse
-	36, // 58: quorate.keeper.v1.KeeperService.Status:output_type -> quorate.keeper.v1.StatusResponse
-	48, // 59: quorate.keeper.v1.KeeperService.HoldAddress:output_type -> quorate.keeper.v1.HoldAddressResponse
-	50, // 60: quorate.keeper.v1.KeeperService.DropAddress:output_type -> quorate.keeper.v1.DropAddressResponse
-	52, // 61: quorate.keeper.v1.KeeperService.AttachDisk:output_type -> quorate.keeper.v1.AttachDiskResponse
-	54, // 62: quorate.keeper.v1.KeeperService.DetachDisk:output_type -> quorate.keeper.v1.DetachDiskResponse
-	3,  // 63: quorate.keeper.v1.KeeperService.Trust:output_type -> quorate.keeper.v1.TrustResponse
-	57, // 64: quorate.keeper.v1.LeaseService.Renew:output_type -> quorate.keeper.v1.RenewResponse
-	44, // [44:65] is the sub-list for method output_type
-	23, // [23:44] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	34, // 8: quorate.keeper.v1.SurveyRequest.nodes:type_name -> quorate.keeper.v1.SilentNode
+	36, // 9: quorate.keeper.v1.SurveyResponse.heartbeats:type_name -> quorate.keeper.v1.Heartbeat
+	39, // 10: quorate.keeper.v1.SurveyResponse.lapse:type_name -> quorate.keeper.v1.Lapse
+	49, // 11: quorate.keeper.v1.StatusResponse.lease:type_name -> quorate.keeper.v1.LeaseStatus
+	50, // 12: quorate.keeper.v1.StatusResponse.volumes:type_name -> quorate.keeper.v1.VolumeStatus
+	48, // 13: quorate.keeper.v1.StatusResponse.watchdog:type_name -> quorate.keeper.v1.WatchdogStatus
+	64, // 14: quorate.keeper.v1.StatusResponse.disks:type_name -> quorate.keeper.v1.DiskStatus
+	47, // 15: quorate.keeper.v1.StatusResponse.taken_addresses:type_name -> quorate.keeper.v1.TakenAddress
+	46, // 16: quorate.keeper.v1.StatusResponse.paths:type_name -> quorate.keeper.v1.LunPath
+	39, // 17: quorate.keeper.v1.StatusResponse.lapse:type_name -> quorate.keeper.v1.Lapse
+	55, // 18: quorate.keeper.v1.VolumeStatus.pauses:type_name -> quorate.keeper.v1.Pauses
+	54, // 19: quorate.keeper.v1.VolumeStatus.owing:type_name -> quorate.keeper.v1.Owing
+	53, // 20: quorate.keeper.v1.VolumeStatus.holders:type_name -> quorate.keeper.v1.Holder
+	51, // 21: quorate.keeper.v1.VolumeStatus.traffic:type_name -> quorate.keeper.v1.Traffic
+	26, // 22: quorate.keeper.v1.VolumeStatus.unmap:type_name -> quorate.keeper.v1.UnmapStatus
+	52, // 23: quorate.keeper.v1.Traffic.reads:type_name -> quorate.keeper.v1.Operations
+	52, // 24: quorate.keeper.v1.Traffic.writes:type_name -> quorate.keeper.v1.Operations
+	52, // 25: quorate.keeper.v1.Traffic.syncs:type_name -> quorate.keeper.v1.Operations
+	4,  // 26: quorate.keeper.v1.AttachDiskRequest.lun:type_name -> quorate.keeper.v1.Lun
+	0,  // 27: quorate.keeper.v1.KeeperService.Configure:input_type -> quorate.keeper.v1.ConfigureRequest
+	7,  // 28: quorate.keeper.v1.KeeperService.Attach:input_type -> quorate.keeper.v1.AttachRequest
+	9,  // 29: quorate.keeper.v1.KeeperService.Detach:input_type -> quorate.keeper.v1.DetachRequest
+	11, // 30: quorate.keeper.v1.KeeperService.Coordinate:input_type -> quorate.keeper.v1.CoordinateRequest
+	13, // 31: quorate.keeper.v1.KeeperService.Relinquish:input_type -> quorate.keeper.v1.RelinquishRequest
+	15, // 32: quorate.keeper.v1.KeeperService.Check:input_type -> quorate.keeper.v1.CheckRequest
+	18, // 33: quorate.keeper.v1.KeeperService.Adopt:input_type -> quorate.keeper.v1.AdoptRequest
+	20, // 34: quorate.keeper.v1.KeeperService.Grow:input_type -> quorate.keeper.v1.GrowRequest
+	22, // 35: quorate.keeper.v1.KeeperService.SetUnmap:input_type -> quorate.keeper.v1.SetUnmapRequest
+	24, // 36: quorate.keeper.v1.KeeperService.TestUnmap:input_type -> quorate.keeper.v1.TestUnmapRequest
+	27, // 37: quorate.keeper.v1.KeeperService.Format:input_type -> quorate.keeper.v1.FormatRequest
+	29, // 38: quorate.keeper.v1.KeeperService.FenceKey:input_type -> quorate.keeper.v1.FenceKeyRequest
+	31, // 39: quorate.keeper.v1.KeeperService.RevokeLease:input_type -> quorate.keeper.v1.RevokeLeaseRequest
+	33, // 40: quorate.keeper.v1.KeeperService.Survey:input_type -> quorate.keeper.v1.SurveyRequest
+	37, // 41: quorate.keeper.v1.KeeperService.ResumeGroups:input_type -> quorate.keeper.v1.ResumeGroupsRequest
+	40, // 42: quorate.keeper.v1.KeeperService.Evict:input_type -> quorate.keeper.v1.EvictRequest
+	42, // 43: quorate.keeper.v1.KeeperService.Release:input_type -> quorate.keeper.v1.ReleaseRequest
+	44, // 44: quorate.keeper.v1.KeeperService.Status:input_type -> quorate.keeper.v1.StatusRequest
+	56, // 45: quorate.keeper.v1.KeeperService.HoldAddress:input_type -> quorate.keeper.v1.HoldAddressRequest
+	58, // 46: quorate.keeper.v1.KeeperService.DropAddress:input_type -> quorate.keeper.v1.DropAddressRequest
+	60, // 47: quorate.keeper.v1.KeeperService.AttachDisk:input_type -> quorate.keeper.v1.AttachDiskRequest
+	62, // 48: quorate.keeper.v1.KeeperService.DetachDisk:input_type -> quorate.keeper.v1.DetachDiskRequest
+	2,  // 49: quorate.keeper.v1.KeeperService.Trust:input_type -> quorate.keeper.v1.TrustRequest
+	65, // 50: quorate.keeper.v1.LeaseService.Renew:input_type -> quorate.keeper.v1.RenewRequest
+	1,  // 51: quorate.keeper.v1.KeeperService.Configure:output_type -> quorate.keeper.v1.ConfigureResponse
+	8,  // 52: quorate.keeper.v1.KeeperService.Attach:output_type -> quorate.keeper.v1.AttachResponse
+	10, // 53: quorate.keeper.v1.KeeperService.Detach:output_type -> quorate.keeper.v1.DetachResponse
+	12, // 54: quorate.keeper.v1.KeeperService.Coordinate:output_type -> quorate.keeper.v1.CoordinateResponse
+	14, // 55: quorate.keeper.v1.KeeperService.Relinquish:output_type -> quorate.keeper.v1.RelinquishResponse
+	16, // 56: quorate.keeper.v1.KeeperService.Check:output_type -> quorate.keeper.v1.CheckResponse
+	19, // 57: quorate.keeper.v1.KeeperService.Adopt:output_type -> quorate.keeper.v1.AdoptResponse
+	21, // 58: quorate.keeper.v1.KeeperService.Grow:output_type -> quorate.keeper.v1.GrowResponse
+	23, // 59: quorate.keeper.v1.KeeperService.SetUnmap:output_type -> quorate.keeper.v1.SetUnmapResponse
+	25, // 60: quorate.keeper.v1.KeeperService.TestUnmap:output_type -> quorate.keeper.v1.TestUnmapResponse
+	28, // 61: quorate.keeper.v1.KeeperService.Format:output_type -> quorate.keeper.v1.FormatResponse
+	30, // 62: quorate.keeper.v1.KeeperService.FenceKey:output_type -> quorate.keeper.v1.FenceKeyResponse
+	32, // 63: quorate.keeper.v1.KeeperService.RevokeLease:output_type -> quorate.keeper.v1.RevokeLeaseResponse
+	35, // 64: quorate.keeper.v1.KeeperService.Survey:output_type -> quorate.keeper.v1.SurveyResponse
+	38, // 65: quorate.keeper.v1.KeeperService.ResumeGroups:output_type -> quorate.keeper.v1.ResumeGroupsResponse
+	41, // 66: quorate.keeper.v1.KeeperService.Evict:output_type -> quorate.keeper.v1.EvictResponse
+	43, // 67: quorate.keeper.v1.KeeperService.Release:output_type -> quorate.keeper.v1.ReleaseResponse
+	45, // 68: quorate.keeper.v1.KeeperService.Status:output_type -> quorate.keeper.v1.StatusResponse
+	57, // 69: quorate.keeper.v1.KeeperService.HoldAddress:output_type -> quorate.keeper.v1.HoldAddressResponse
+	59, // 70: quorate.keeper.v1.KeeperService.DropAddress:output_type -> quorate.keeper.v1.DropAddressResponse
+	61, // 71: quorate.keeper.v1.KeeperService.AttachDisk:output_type -> quorate.keeper.v1.AttachDiskResponse
+	63, // 72: quorate.keeper.v1.KeeperService.DetachDisk:output_type -> quorate.keeper.v1.DetachDiskResponse
+	3,  // 73: quorate.keeper.v1.KeeperService.Trust:output_type -> quorate.keeper.v1.TrustResponse
+	66, // 74: quorate.keeper.v1.LeaseService.Renew:output_type -> quorate.keeper.v1.RenewResponse
+	51, // [51:75] is the sub-list for method output_type
+	27, // [27:51] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_cluster_keeper_keeperpb_keeper_proto_init() }
@@ -4206,13 +4874,14 @@ func file_cluster_keeper_keeperpb_keeper_proto_init() {
 	if File_cluster_keeper_keeperpb_keeper_proto != nil {
 		return
 	}
+	file_cluster_keeper_keeperpb_keeper_proto_msgTypes[45].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_keeper_keeperpb_keeper_proto_rawDesc), len(file_cluster_keeper_keeperpb_keeper_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   60,
+			NumMessages:   69,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

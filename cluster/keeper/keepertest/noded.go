@@ -25,7 +25,7 @@ const (
 )
 
 // Noded is a fake noded that needs no root privileges. It keeps the node's epoch in memory, requests the
-// lease from the real nodes, and kills the VMs when the lease ends. It mounts nothing, so its volumes must be
+// lease from the real nodes, and reports a hold when the lease ends, since its volumes give no lease. It mounts nothing, so its volumes must be
 // directories that already exist at the volume's path on all nodes. Requests for LUNs and addresses fail as
 // unimplemented.
 type Noded struct {
@@ -36,6 +36,8 @@ type Noded struct {
 	Renew func(ctx context.Context, addr string, q *keeperpb.RenewRequest) (*keeperpb.RenewResponse, error)
 	// Kill kills the node's VMs and returns their number.
 	Kill func() int
+	// Machines, if not nil, returns the sorted names of the node's VMs.
+	Machines func() []string
 
 	mu sync.Mutex
 	// mu guards everything below.
@@ -46,6 +48,9 @@ type Noded struct {
 	until   time.Time // when the lease ends
 	leader  []string  // where the lease was last renewed
 	volumes map[string]*keeperpb.VolumeStatus
+	// lapsed and regained are the start and the end of the latest lapse.
+	lapsed, regained time.Time
+	groupsStopped    bool
 }
 
 // requestsPerLease is how many unanswered lease requests fit into one lease.
@@ -54,8 +59,7 @@ const requestsPerLease = 3
 // idle is how often an unconfigured Noded checks for a configuration.
 const idle = 10 * time.Millisecond
 
-// Run renews the lease, and fences the node when the lease expires, until ctx ends. Then it kills the VMs, as
-// a power failure would.
+// Run renews the lease until ctx ends. Then it kills the VMs, as a power failure would.
 func (n *Noded) Run(ctx context.Context) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
@@ -71,9 +75,6 @@ func (n *Noded) Run(ctx context.Context) {
 	for {
 		n.mu.Lock()
 		now, wait := time.Now(), idle
-		if n.state == active && !now.Before(n.until) {
-			n.end(fenced, "the lease expired")
-		}
 		if n.state == waiting || n.state == active {
 			if !now.Before(next) {
 				conf, addrs := n.conf, n.leader
@@ -81,9 +82,6 @@ func (n *Noded) Run(ctx context.Context) {
 				asking.Go(func() { n.requestLease(ctx, conf, addrs) })
 			}
 			wait = next.Sub(now)
-		}
-		if n.state == active {
-			wait = min(wait, n.until.Sub(now))
 		}
 		n.mu.Unlock()
 		select {
@@ -100,6 +98,7 @@ func (n *Noded) end(state, reason string) (killed int) {
 	n.volumes = nil
 	n.until = time.Time{}
 	n.leader = nil
+	n.lapsed, n.groupsStopped = time.Time{}, false
 	n.state = state
 	n.reason = reason
 	return killed
@@ -138,8 +137,11 @@ func (n *Noded) handleResponse(conf *keeperpb.ConfigureRequest, addr string, sen
 		return
 	}
 	until := sent.Add(time.Duration(min(r.LeaseMs, n.conf.LeaseMs)-r.AgeMs) * time.Millisecond)
-	if now := time.Now(); !now.Before(until) || n.state == active && !now.Before(n.until) {
+	if !time.Now().Before(until) {
 		return // the response came too late
+	}
+	if n.holding() {
+		n.lapsed, n.regained, n.groupsStopped = n.until, time.Now(), true
 	}
 	if until.After(n.until) {
 		n.until = until
@@ -157,6 +159,54 @@ func (n *Noded) Leased() bool {
 }
 
 func (n *Noded) leased() bool { return n.state == active && time.Now().Before(n.until) }
+
+func (n *Noded) holding() bool { return n.state == active && !n.leased() }
+
+// lapse describes the latest lapse, or returns nil. The caller holds mu.
+func (n *Noded) lapse() *keeperpb.Lapse {
+	began, ended := n.lapsed, n.regained
+	if n.holding() {
+		began, ended = n.until, time.Now()
+	}
+	if began.IsZero() {
+		return nil
+	}
+	l := &keeperpb.Lapse{
+		Id: uint64(began.UnixNano()), BeganMsAgo: time.Since(began).Milliseconds(), LengthMs: ended.Sub(began).Milliseconds(),
+		Over: !n.holding(), Blackout: true,
+	}
+	if n.Machines != nil {
+		l.HeldMachines = n.Machines()
+	}
+	if len(l.HeldMachines) > 0 {
+		l.HeldMs = l.LengthMs
+	}
+	return l
+}
+
+// Survey implements keeperpbconnect.KeeperServiceHandler. No node writes heartbeats.
+func (n *Noded) Survey(context.Context, *connect.Request[keeperpb.SurveyRequest]) (*connect.Response[keeperpb.SurveyResponse], error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return connect.NewResponse(&keeperpb.SurveyResponse{Read: true, Lapse: n.lapse()}), nil
+}
+
+// RevokeLease implements keeperpbconnect.KeeperServiceHandler. No node has a lease from a volume.
+func (n *Noded) RevokeLease(
+	context.Context, *connect.Request[keeperpb.RevokeLeaseRequest],
+) (*connect.Response[keeperpb.RevokeLeaseResponse], error) {
+	return connect.NewResponse(&keeperpb.RevokeLeaseResponse{}), nil
+}
+
+// ResumeGroups implements keeperpbconnect.KeeperServiceHandler.
+func (n *Noded) ResumeGroups(
+	context.Context, *connect.Request[keeperpb.ResumeGroupsRequest],
+) (*connect.Response[keeperpb.ResumeGroupsResponse], error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.groupsStopped = false
+	return connect.NewResponse(&keeperpb.ResumeGroupsResponse{}), nil
+}
 
 // Configure implements keeperpbconnect.KeeperServiceHandler.
 func (n *Noded) Configure(
@@ -234,7 +284,8 @@ func (n *Noded) Status(context.Context, *connect.Request[keeperpb.StatusRequest]
 	s := &keeperpb.StatusResponse{
 		State: n.state, Reason: n.reason, Listen: n.Listen, Lease: &keeperpb.LeaseStatus{Valid: n.leased()},
 		NodeId: n.conf.GetNodeId(), NodeEpoch: n.conf.GetNodeEpoch(), LeasePeers: n.conf.GetLeasePeers(), LeaseMs: n.conf.GetLeaseMs(),
-		HeartbeatMs: n.conf.GetHeartbeatMs(),
+		HeartbeatMs: n.conf.GetHeartbeatMs(), LeaseSlot: new(n.conf.GetLeaseSlot()), Lapse: n.lapse(), Holding: n.holding(),
+		GroupsStopped: n.groupsStopped || n.holding(),
 	}
 	if !n.started.IsZero() {
 		s.UptimeMs = time.Since(n.started).Milliseconds()
@@ -247,6 +298,9 @@ func (n *Noded) Status(context.Context, *connect.Request[keeperpb.StatusRequest]
 	}
 	for _, name := range slices.Sorted(maps.Keys(n.volumes)) {
 		s.Volumes = append(s.Volumes, n.volumes[name])
+		if s.Holding {
+			s.UnleasedVolumes = append(s.UnleasedVolumes, name)
+		}
 	}
 	return connect.NewResponse(s), nil
 }

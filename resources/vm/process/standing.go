@@ -15,6 +15,8 @@ type Standing struct {
 	User   uint32 // the real user ID
 	Memory bool   // the process has memory, and so has not begun to exit
 	Killed bool   // a SIGKILL is pending
+	// Stopped is true if the thread is stopped, or will be before it returns from the kernel.
+	Stopped bool
 }
 
 // StandingOf reads the status of a process. It returns false if the process does not exist.
@@ -37,11 +39,14 @@ func parseStanding(status string) (s Standing, ok bool) {
 		case "Uid":
 			id, err := strconv.ParseUint(fields[0], 10, 32)
 			s.User, ok = uint32(id), err == nil
+		case "State":
+			s.Stopped = s.Stopped || fields[0] == "T" || fields[0] == "t"
 		case "VmSize":
 			s.Memory = true
 		case "SigPnd", "ShdPnd":
 			mask, err := strconv.ParseUint(fields[0], 16, 64)
 			s.Killed = s.Killed || err == nil && mask&(1<<(unix.SIGKILL-1)) != 0
+			s.Stopped = s.Stopped || err == nil && name == "SigPnd" && mask&(1<<(unix.SIGSTOP-1)) != 0
 		}
 	}
 	return s, ok

@@ -64,6 +64,14 @@ const (
 	KeeperServiceFormatProcedure = "/quorate.keeper.v1.KeeperService/Format"
 	// KeeperServiceFenceKeyProcedure is the fully-qualified name of the KeeperService's FenceKey RPC.
 	KeeperServiceFenceKeyProcedure = "/quorate.keeper.v1.KeeperService/FenceKey"
+	// KeeperServiceRevokeLeaseProcedure is the fully-qualified name of the KeeperService's RevokeLease
+	// RPC.
+	KeeperServiceRevokeLeaseProcedure = "/quorate.keeper.v1.KeeperService/RevokeLease"
+	// KeeperServiceSurveyProcedure is the fully-qualified name of the KeeperService's Survey RPC.
+	KeeperServiceSurveyProcedure = "/quorate.keeper.v1.KeeperService/Survey"
+	// KeeperServiceResumeGroupsProcedure is the fully-qualified name of the KeeperService's
+	// ResumeGroups RPC.
+	KeeperServiceResumeGroupsProcedure = "/quorate.keeper.v1.KeeperService/ResumeGroups"
 	// KeeperServiceEvictProcedure is the fully-qualified name of the KeeperService's Evict RPC.
 	KeeperServiceEvictProcedure = "/quorate.keeper.v1.KeeperService/Evict"
 	// KeeperServiceReleaseProcedure is the fully-qualified name of the KeeperService's Release RPC.
@@ -118,6 +126,13 @@ type KeeperServiceClient interface {
 	// FenceKey removes another node's key from the volume's LUN and waits until that node's writes have ended.
 	// If this node coordinates the volume, it also evicts that node.
 	FenceKey(context.Context, *connect.Request[keeperpb.FenceKeyRequest]) (*connect.Response[keeperpb.FenceKeyResponse], error)
+	// RevokeLease ends another node's lease from a volume, and returns when that lease has expired.
+	RevokeLease(context.Context, *connect.Request[keeperpb.RevokeLeaseRequest]) (*connect.Response[keeperpb.RevokeLeaseResponse], error)
+	// Survey reads the heartbeats that silent nodes write to the volumes.
+	Survey(context.Context, *connect.Request[keeperpb.SurveyRequest]) (*connect.Response[keeperpb.SurveyResponse], error)
+	// ResumeGroups permits services, addresses and disks of groups again after a lapse. The caller has made sure
+	// that nothing that was authorised before the lapse is still being started.
+	ResumeGroups(context.Context, *connect.Request[keeperpb.ResumeGroupsRequest]) (*connect.Response[keeperpb.ResumeGroupsResponse], error)
 	// Evict tells a coordinator that a node was fenced by other means, or elsewhere.
 	Evict(context.Context, *connect.Request[keeperpb.EvictRequest]) (*connect.Response[keeperpb.EvictResponse], error)
 	// Release stops everything: after it the node is known not to write.
@@ -222,6 +237,24 @@ func NewKeeperServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(keeperServiceMethods.ByName("FenceKey")),
 			connect.WithClientOptions(opts...),
 		),
+		revokeLease: connect.NewClient[keeperpb.RevokeLeaseRequest, keeperpb.RevokeLeaseResponse](
+			httpClient,
+			baseURL+KeeperServiceRevokeLeaseProcedure,
+			connect.WithSchema(keeperServiceMethods.ByName("RevokeLease")),
+			connect.WithClientOptions(opts...),
+		),
+		survey: connect.NewClient[keeperpb.SurveyRequest, keeperpb.SurveyResponse](
+			httpClient,
+			baseURL+KeeperServiceSurveyProcedure,
+			connect.WithSchema(keeperServiceMethods.ByName("Survey")),
+			connect.WithClientOptions(opts...),
+		),
+		resumeGroups: connect.NewClient[keeperpb.ResumeGroupsRequest, keeperpb.ResumeGroupsResponse](
+			httpClient,
+			baseURL+KeeperServiceResumeGroupsProcedure,
+			connect.WithSchema(keeperServiceMethods.ByName("ResumeGroups")),
+			connect.WithClientOptions(opts...),
+		),
 		evict: connect.NewClient[keeperpb.EvictRequest, keeperpb.EvictResponse](
 			httpClient,
 			baseURL+KeeperServiceEvictProcedure,
@@ -275,26 +308,29 @@ func NewKeeperServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 
 // keeperServiceClient implements KeeperServiceClient.
 type keeperServiceClient struct {
-	configure   *connect.Client[keeperpb.ConfigureRequest, keeperpb.ConfigureResponse]
-	attach      *connect.Client[keeperpb.AttachRequest, keeperpb.AttachResponse]
-	detach      *connect.Client[keeperpb.DetachRequest, keeperpb.DetachResponse]
-	coordinate  *connect.Client[keeperpb.CoordinateRequest, keeperpb.CoordinateResponse]
-	relinquish  *connect.Client[keeperpb.RelinquishRequest, keeperpb.RelinquishResponse]
-	check       *connect.Client[keeperpb.CheckRequest, keeperpb.CheckResponse]
-	adopt       *connect.Client[keeperpb.AdoptRequest, keeperpb.AdoptResponse]
-	grow        *connect.Client[keeperpb.GrowRequest, keeperpb.GrowResponse]
-	setUnmap    *connect.Client[keeperpb.SetUnmapRequest, keeperpb.SetUnmapResponse]
-	testUnmap   *connect.Client[keeperpb.TestUnmapRequest, keeperpb.TestUnmapResponse]
-	format      *connect.Client[keeperpb.FormatRequest, keeperpb.FormatResponse]
-	fenceKey    *connect.Client[keeperpb.FenceKeyRequest, keeperpb.FenceKeyResponse]
-	evict       *connect.Client[keeperpb.EvictRequest, keeperpb.EvictResponse]
-	release     *connect.Client[keeperpb.ReleaseRequest, keeperpb.ReleaseResponse]
-	status      *connect.Client[keeperpb.StatusRequest, keeperpb.StatusResponse]
-	holdAddress *connect.Client[keeperpb.HoldAddressRequest, keeperpb.HoldAddressResponse]
-	dropAddress *connect.Client[keeperpb.DropAddressRequest, keeperpb.DropAddressResponse]
-	attachDisk  *connect.Client[keeperpb.AttachDiskRequest, keeperpb.AttachDiskResponse]
-	detachDisk  *connect.Client[keeperpb.DetachDiskRequest, keeperpb.DetachDiskResponse]
-	trust       *connect.Client[keeperpb.TrustRequest, keeperpb.TrustResponse]
+	configure    *connect.Client[keeperpb.ConfigureRequest, keeperpb.ConfigureResponse]
+	attach       *connect.Client[keeperpb.AttachRequest, keeperpb.AttachResponse]
+	detach       *connect.Client[keeperpb.DetachRequest, keeperpb.DetachResponse]
+	coordinate   *connect.Client[keeperpb.CoordinateRequest, keeperpb.CoordinateResponse]
+	relinquish   *connect.Client[keeperpb.RelinquishRequest, keeperpb.RelinquishResponse]
+	check        *connect.Client[keeperpb.CheckRequest, keeperpb.CheckResponse]
+	adopt        *connect.Client[keeperpb.AdoptRequest, keeperpb.AdoptResponse]
+	grow         *connect.Client[keeperpb.GrowRequest, keeperpb.GrowResponse]
+	setUnmap     *connect.Client[keeperpb.SetUnmapRequest, keeperpb.SetUnmapResponse]
+	testUnmap    *connect.Client[keeperpb.TestUnmapRequest, keeperpb.TestUnmapResponse]
+	format       *connect.Client[keeperpb.FormatRequest, keeperpb.FormatResponse]
+	fenceKey     *connect.Client[keeperpb.FenceKeyRequest, keeperpb.FenceKeyResponse]
+	revokeLease  *connect.Client[keeperpb.RevokeLeaseRequest, keeperpb.RevokeLeaseResponse]
+	survey       *connect.Client[keeperpb.SurveyRequest, keeperpb.SurveyResponse]
+	resumeGroups *connect.Client[keeperpb.ResumeGroupsRequest, keeperpb.ResumeGroupsResponse]
+	evict        *connect.Client[keeperpb.EvictRequest, keeperpb.EvictResponse]
+	release      *connect.Client[keeperpb.ReleaseRequest, keeperpb.ReleaseResponse]
+	status       *connect.Client[keeperpb.StatusRequest, keeperpb.StatusResponse]
+	holdAddress  *connect.Client[keeperpb.HoldAddressRequest, keeperpb.HoldAddressResponse]
+	dropAddress  *connect.Client[keeperpb.DropAddressRequest, keeperpb.DropAddressResponse]
+	attachDisk   *connect.Client[keeperpb.AttachDiskRequest, keeperpb.AttachDiskResponse]
+	detachDisk   *connect.Client[keeperpb.DetachDiskRequest, keeperpb.DetachDiskResponse]
+	trust        *connect.Client[keeperpb.TrustRequest, keeperpb.TrustResponse]
 }
 
 // Configure calls quorate.keeper.v1.KeeperService.Configure.
@@ -355,6 +391,21 @@ func (c *keeperServiceClient) Format(ctx context.Context, req *connect.Request[k
 // FenceKey calls quorate.keeper.v1.KeeperService.FenceKey.
 func (c *keeperServiceClient) FenceKey(ctx context.Context, req *connect.Request[keeperpb.FenceKeyRequest]) (*connect.Response[keeperpb.FenceKeyResponse], error) {
 	return c.fenceKey.CallUnary(ctx, req)
+}
+
+// RevokeLease calls quorate.keeper.v1.KeeperService.RevokeLease.
+func (c *keeperServiceClient) RevokeLease(ctx context.Context, req *connect.Request[keeperpb.RevokeLeaseRequest]) (*connect.Response[keeperpb.RevokeLeaseResponse], error) {
+	return c.revokeLease.CallUnary(ctx, req)
+}
+
+// Survey calls quorate.keeper.v1.KeeperService.Survey.
+func (c *keeperServiceClient) Survey(ctx context.Context, req *connect.Request[keeperpb.SurveyRequest]) (*connect.Response[keeperpb.SurveyResponse], error) {
+	return c.survey.CallUnary(ctx, req)
+}
+
+// ResumeGroups calls quorate.keeper.v1.KeeperService.ResumeGroups.
+func (c *keeperServiceClient) ResumeGroups(ctx context.Context, req *connect.Request[keeperpb.ResumeGroupsRequest]) (*connect.Response[keeperpb.ResumeGroupsResponse], error) {
+	return c.resumeGroups.CallUnary(ctx, req)
 }
 
 // Evict calls quorate.keeper.v1.KeeperService.Evict.
@@ -427,6 +478,13 @@ type KeeperServiceHandler interface {
 	// FenceKey removes another node's key from the volume's LUN and waits until that node's writes have ended.
 	// If this node coordinates the volume, it also evicts that node.
 	FenceKey(context.Context, *connect.Request[keeperpb.FenceKeyRequest]) (*connect.Response[keeperpb.FenceKeyResponse], error)
+	// RevokeLease ends another node's lease from a volume, and returns when that lease has expired.
+	RevokeLease(context.Context, *connect.Request[keeperpb.RevokeLeaseRequest]) (*connect.Response[keeperpb.RevokeLeaseResponse], error)
+	// Survey reads the heartbeats that silent nodes write to the volumes.
+	Survey(context.Context, *connect.Request[keeperpb.SurveyRequest]) (*connect.Response[keeperpb.SurveyResponse], error)
+	// ResumeGroups permits services, addresses and disks of groups again after a lapse. The caller has made sure
+	// that nothing that was authorised before the lapse is still being started.
+	ResumeGroups(context.Context, *connect.Request[keeperpb.ResumeGroupsRequest]) (*connect.Response[keeperpb.ResumeGroupsResponse], error)
 	// Evict tells a coordinator that a node was fenced by other means, or elsewhere.
 	Evict(context.Context, *connect.Request[keeperpb.EvictRequest]) (*connect.Response[keeperpb.EvictResponse], error)
 	// Release stops everything: after it the node is known not to write.
@@ -527,6 +585,24 @@ func NewKeeperServiceHandler(svc KeeperServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(keeperServiceMethods.ByName("FenceKey")),
 		connect.WithHandlerOptions(opts...),
 	)
+	keeperServiceRevokeLeaseHandler := connect.NewUnaryHandler(
+		KeeperServiceRevokeLeaseProcedure,
+		svc.RevokeLease,
+		connect.WithSchema(keeperServiceMethods.ByName("RevokeLease")),
+		connect.WithHandlerOptions(opts...),
+	)
+	keeperServiceSurveyHandler := connect.NewUnaryHandler(
+		KeeperServiceSurveyProcedure,
+		svc.Survey,
+		connect.WithSchema(keeperServiceMethods.ByName("Survey")),
+		connect.WithHandlerOptions(opts...),
+	)
+	keeperServiceResumeGroupsHandler := connect.NewUnaryHandler(
+		KeeperServiceResumeGroupsProcedure,
+		svc.ResumeGroups,
+		connect.WithSchema(keeperServiceMethods.ByName("ResumeGroups")),
+		connect.WithHandlerOptions(opts...),
+	)
 	keeperServiceEvictHandler := connect.NewUnaryHandler(
 		KeeperServiceEvictProcedure,
 		svc.Evict,
@@ -601,6 +677,12 @@ func NewKeeperServiceHandler(svc KeeperServiceHandler, opts ...connect.HandlerOp
 			keeperServiceFormatHandler.ServeHTTP(w, r)
 		case KeeperServiceFenceKeyProcedure:
 			keeperServiceFenceKeyHandler.ServeHTTP(w, r)
+		case KeeperServiceRevokeLeaseProcedure:
+			keeperServiceRevokeLeaseHandler.ServeHTTP(w, r)
+		case KeeperServiceSurveyProcedure:
+			keeperServiceSurveyHandler.ServeHTTP(w, r)
+		case KeeperServiceResumeGroupsProcedure:
+			keeperServiceResumeGroupsHandler.ServeHTTP(w, r)
 		case KeeperServiceEvictProcedure:
 			keeperServiceEvictHandler.ServeHTTP(w, r)
 		case KeeperServiceReleaseProcedure:
@@ -672,6 +754,18 @@ func (UnimplementedKeeperServiceHandler) Format(context.Context, *connect.Reques
 
 func (UnimplementedKeeperServiceHandler) FenceKey(context.Context, *connect.Request[keeperpb.FenceKeyRequest]) (*connect.Response[keeperpb.FenceKeyResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.keeper.v1.KeeperService.FenceKey is not implemented"))
+}
+
+func (UnimplementedKeeperServiceHandler) RevokeLease(context.Context, *connect.Request[keeperpb.RevokeLeaseRequest]) (*connect.Response[keeperpb.RevokeLeaseResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.keeper.v1.KeeperService.RevokeLease is not implemented"))
+}
+
+func (UnimplementedKeeperServiceHandler) Survey(context.Context, *connect.Request[keeperpb.SurveyRequest]) (*connect.Response[keeperpb.SurveyResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.keeper.v1.KeeperService.Survey is not implemented"))
+}
+
+func (UnimplementedKeeperServiceHandler) ResumeGroups(context.Context, *connect.Request[keeperpb.ResumeGroupsRequest]) (*connect.Response[keeperpb.ResumeGroupsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.keeper.v1.KeeperService.ResumeGroups is not implemented"))
 }
 
 func (UnimplementedKeeperServiceHandler) Evict(context.Context, *connect.Request[keeperpb.EvictRequest]) (*connect.Response[keeperpb.EvictResponse], error) {
