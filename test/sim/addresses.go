@@ -41,7 +41,7 @@ func (w *world) probed(n *node, address string, tolerated []string) bool {
 func (d *noded) hold(act cluster.HoldAddress) error {
 	d.addressing.Lock()
 	defer d.addressing.Unlock()
-	if d.state != "active" || d.permit() != nil {
+	if d.state != "active" || d.permit() != nil || d.groupsStopped {
 		return fence.ErrNoLease
 	}
 	if d.conf.epoch != act.NodeEpoch {
@@ -53,7 +53,7 @@ func (d *noded) hold(act cluster.HoldAddress) error {
 	}
 	d.losing.Lock() // lease-loss handling waits for this lock, and then removes the address
 	defer d.losing.Unlock()
-	if d.state != "active" || d.permit() != nil || d.conf.epoch != act.NodeEpoch {
+	if d.state != "active" || d.permit() != nil || d.groupsStopped || d.conf.epoch != act.NodeEpoch {
 		return fence.ErrNoLease
 	}
 	d.n.held[act.Address] = true

@@ -170,7 +170,7 @@ func (d daemon) Start(ctx context.Context) error {
 		return err
 	}
 	// Without a lease, noded keeps the cgroup of services frozen, and kills what starts in it (Keeper.enforceServiceLease).
-	isShut := d.c.n.noded != nil && d.c.n.noded.state != "active"
+	isShut := d.c.n.noded != nil && (d.c.n.noded.state != "active" || d.c.n.noded.groupsStopped)
 	if d.c.w.e.chance(40) || d.c.n.cutOff || isShut || d.c.n.machine(d.group) == nil && d.c.n.launch(d.group, "", false) == nil {
 		return errMachine
 	}

@@ -47,6 +47,7 @@ type checks struct {
 	verdict   verdictCheck
 	networks  networksCheck
 	images    imagesCheck
+	kills     killCheck
 
 	acknowledged acknowledgedCheck
 }
@@ -76,6 +77,7 @@ func (c *checks) init() {
 	c.claims = claimCheck{w: w}
 	c.verdict = verdictCheck{w: w}
 	c.images = imagesCheck{w}
+	c.kills = killCheck{w: w, givenUp: map[uint64]uint64{}, noNodeDies: w.hasOnlyOutages()}
 	c.networks = networksCheck{w: w}
 	c.save = saveCheck{w: w}
 	c.drain = drainCheck{

@@ -312,7 +312,11 @@ func (c *clusterd) lead() time.Duration {
 		Now: c.n.now(), WallMS: c.n.wall(), Self: c.n.id, State: s, Holdings: c.db.Holdings(), Term: st.Term, LeaderSince: st.LeaderSince,
 		Leader: st.ID, Quiet: l.QuietBefore(c.w.profile),
 		Heard: heard, Conf: configuration(st), CaughtUp: caughtUp(st), Changing: c.busy["change"] || st.Changing, Load: load,
+		Survey: c.agent.LatestSurvey(),
 	})
+	if d.Survey {
+		c.agent.BeginSurvey(d.SurveyedNodes)
+	}
 	for _, cmd := range d.Commands {
 		if p := cmd.GetFenceProof(); p != nil {
 			p.Proof.AtMs = 0 // the lane is the command's text

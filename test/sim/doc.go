@@ -6,8 +6,8 @@
 //
 // The simulation runs the product's own code: raft with consensus.Voter, Log and Routes; quorum with
 // quorum/witness.Host; cluster's Database, Controller, Leases and Leadership; cluster/agent, which executes
-// the decisions of Act; cluster/fence.Lease, disk.Fence, disk.Guard and disk/journal; and migration's Source,
-// Target and Recover. Blocking code runs in coroutines (engine.go) on top of disks, LUNs, daemons and VMs
+// the decisions of Act; cluster/fence.Lease and storagelease, disk.Fence, disk.Guard and disk/journal; and
+// migration's Source, Target and Recover. Blocking code runs in coroutines (engine.go) on top of disks, LUNs, daemons and VMs
 // whose operations take simulated time.
 //
 // Fakes replace everything else:
@@ -15,7 +15,8 @@
 //   - voter.go, clusterd.go: the wiring of cluster/node and consensus.Replica, without TLS, sockets and the
 //     API.
 //   - noded.go: cluster/keeper, with the order of steps at a lease loss and at a release. Its volume
-//     coordinator reads its predecessor's metadata and writes its own. keeper.go is its API.
+//     coordinator reads its predecessor's metadata and writes its own. keeper.go is its API, and lapse.go
+//     what it does without a lease from the leader.
 //   - qemus.go, qemu.go, hypervisor.go: resources/vm and QEMU, with VMs that write, and migrations that
 //     follow QEMU's observed behavior. moves.go: the control connection of migration/agent. storage.go,
 //     save.go: disk copies and saved-state files.

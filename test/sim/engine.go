@@ -116,11 +116,13 @@ func (e *engine) between(lo, hi time.Duration) time.Duration {
 
 // process is a unit that crashes, freezes and resumes as a whole.
 type process struct {
-	e       *engine
-	id      int
-	name    string
-	dead    bool
-	frozen  bool
+	e    *engine
+	id   int
+	name string
+	dead bool
+	// frozen is true while the process hangs, or its node has suspended it.
+	frozen, hangs, suspended bool
+
 	backlog []func() // messages received while frozen, in order
 	due     []func() // timers that expired while frozen
 	woke    time.Duration
@@ -208,10 +210,23 @@ func (p *process) kill() {
 
 // hold freezes the process, and cont resumes it with all messages that arrived meanwhile. Expired timers fire
 // in random order, as with real threads.
-func (p *process) hold() { p.frozen = true }
+func (p *process) hold() { p.frozen, p.hangs = true, true }
 
 func (p *process) cont() {
-	if !p.frozen {
+	p.hangs = false
+	p.wake()
+}
+
+// suspend and resume are like hold and cont, for the product's own freeze. A process continues when neither lasts.
+func (p *process) suspend() { p.frozen, p.suspended = true, true }
+
+func (p *process) resume() {
+	p.suspended = false
+	p.wake()
+}
+
+func (p *process) wake() {
+	if !p.frozen || p.hangs || p.suspended {
 		return
 	}
 	p.frozen, p.woke = false, p.e.now+wakeWithin

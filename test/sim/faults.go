@@ -22,6 +22,8 @@ type faults struct {
 	armed map[moment][]int
 	// founders is the number of nodes when the run begins.
 	founders int
+	// outageEnds is when the latest fault of outagesTheme is over.
+	outageEnds time.Duration
 }
 
 // fault is one planned fault.
@@ -113,6 +115,10 @@ var kinds = []kind{
 	{"node is cut off", 15 * time.Second, whenLayersChange},
 	{"one of two paths hangs", 15 * time.Second, ""},
 	{"controller hangs", 15 * time.Second, ""},
+	{"switch restarts", 100 * time.Second, ""},
+	{"cluster networks fail", 100 * time.Second, ""},
+	{"node is isolated", 100 * time.Second, ""},
+	{"clusterd stops everywhere", 60 * time.Second, ""},
 }
 
 // Storms and calms alternate.
@@ -279,6 +285,8 @@ func (f *faults) do(n *node, x fault) (string, func()) {
 		return "the power of " + n.name + " fails", n.powerOn
 	case "site fails", "site is cut off":
 		return f.site(n, x)
+	case "switch restarts", "cluster networks fail", "node is isolated", "clusterd stops everywhere":
+		return f.outage(n, x)
 	case "disaster":
 		return f.disaster(x)
 	case "power fails everywhere":

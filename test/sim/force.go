@@ -87,7 +87,7 @@ func (c *clusterd) mayForce() error {
 // reaches reports whether any network carries messages from one node to another.
 func (w *world) reaches(from, to uint64) bool {
 	for _, t := range w.nets {
-		if !t.cut[[2]uint64{from, to}] {
+		if !t.cut[[2]uint64{from, to}] && !w.isUnplugged(from) && !w.isUnplugged(to) {
 			return true
 		}
 	}

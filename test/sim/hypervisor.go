@@ -29,16 +29,19 @@ type machine struct {
 	busy              bool     // a write is in progress
 	carrier           *process // the noded that handles the write
 	mig               transfer
-	disks             int        // number of hot-plugged disks
-	layers            []uint64   // of its disk, the lowest first
-	readsSource       bool       // instead of layer 0, which is being filled
-	from              *stateFile // the saved state that it was restored from, until it runs
+	disks             int      // number of hot-plugged disks
+	layers            []uint64 // of its disk, the lowest first
+	readsSource       bool     // instead of layer 0, which is being filled
+	nodeEpoch         uint64   // in which it was started
+	// doomed means that the database has asked for the end of the process, and adopted that it has shown the VM online with it.
+	doomed, adopted bool
+	from            *stateFile // the saved state that it was restored from, until it runs
 }
 
 // launch creates a VM process on a node, if the VM's disk can be opened there.
 func (n *node) launch(group, volume string, incoming bool) *machine {
 	d := n.noded
-	if d == nil || d.p.frozen || n.broken || n.machine(group) != nil || n.lacksFile && n.w.needsFile(group) {
+	if d == nil || d.p.frozen || d.holding || n.broken || n.machine(group) != nil || n.lacksFile && n.w.needsFile(group) {
 		return nil
 	}
 	a := d.volumes[volume]
@@ -47,7 +50,7 @@ func (n *node) launch(group, volume string, incoming bool) *machine {
 	}
 	n.w.qemus++
 	m := &machine{
-		n: n, p: n.process("qemu"), group: group, volume: volume, pid: uint64(n.w.qemus), in: d.in, incoming: incoming,
+		n: n, p: n.process("qemu"), group: group, volume: volume, pid: uint64(n.w.qemus), in: d.in, incoming: incoming, nodeEpoch: d.conf.epoch,
 		disks: n.w.checks.hardware.written[group],
 	}
 	m.layers, m.readsSource = n.w.checks.layers.present(group), n.w.checks.layers.of(group).index.GetFill() != nil

@@ -81,6 +81,7 @@ func (k keeperClient) Status(
 			Valid: d.lease.Valid(d.n.mono()), SpanMs: d.lease.Span().Milliseconds(),
 		}
 		res.LeaseMs, res.HeartbeatMs = d.conf.lease.Milliseconds(), d.conf.beat.Milliseconds()
+		res.LeaseSlot, res.Lapse, res.Holding, res.GroupsStopped = new(uint32(d.conf.slot)), d.lapseStatus(), d.holding, d.groupsStopped
 		res.Addresses, res.UptimeMs = sorted(d.n.held), (d.n.mono() - d.started).Milliseconds()
 		for _, name := range sorted(d.volumes) {
 			a := d.volumes[name]
@@ -88,6 +89,7 @@ func (k keeperClient) Status(
 				Name: name, Epoch: a.epoch, Coordinator: a.coord != nil, Size: volumeSize, Free: volumeSize, ReleasedEpoch: d.conf.released[name],
 			}
 			v.State, v.Reason = a.status()
+			res.ShutdownAsked = res.ShutdownAsked || a.lease != nil && a.lease.ShutdownAsked()
 			if c := a.coord; c != nil {
 				v.Unmap = &keeperpb.UnmapStatus{Rate: c.unmapRate, Fenceable: c.unmapFenceable}
 			}
@@ -102,7 +104,8 @@ func (k keeperClient) Configure(
 	ctx context.Context, r *connect.Request[keeperpb.ConfigureRequest],
 ) (*connect.Response[keeperpb.ConfigureResponse], error) {
 	return answerOf(&keeperpb.ConfigureResponse{}, k.call(ctx, func(d *noded) error {
-		return d.configure(r.Msg.NodeEpoch, time.Duration(r.Msg.LeaseMs)*time.Millisecond, time.Duration(r.Msg.HeartbeatMs)*time.Millisecond)
+		lease, beat := time.Duration(r.Msg.LeaseMs)*time.Millisecond, time.Duration(r.Msg.HeartbeatMs)*time.Millisecond
+		return d.configure(r.Msg.NodeEpoch, lease, beat, int(r.Msg.LeaseSlot))
 	}))
 }
 
@@ -122,7 +125,7 @@ func (k keeperClient) Attach(
 	ctx context.Context, r *connect.Request[keeperpb.AttachRequest],
 ) (*connect.Response[keeperpb.AttachResponse], error) {
 	return answerOf(&keeperpb.AttachResponse{}, k.call(ctx, func(d *noded) error {
-		return d.attach(r.Msg.Volume, d.w.luns[r.Msg.Id], disk.Key(r.Msg.Key), r.Msg.Epoch)
+		return d.attach(r.Msg.Volume, d.w.luns[r.Msg.Id], disk.Key(r.Msg.Key), r.Msg.Epoch, r.Msg.RevokeBelow)
 	}))
 }
 

@@ -6,13 +6,18 @@ import (
 	"testing"
 	"time"
 
+	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 )
 
 // scripts inject failures at the worst moment for lease expiry, which random storms rarely hit. The usual
 // checkers apply.
 var scripts = map[string]func(seed uint64) Options{
-	"silences":   func(seed uint64) Options { return scripted(seed, Options{script: unevenSilence}) },
+	"silences": func(seed uint64) Options {
+		opt := scripted(seed, Options{script: unevenSilence})
+		opt.Length += cluster.ReturnWait // the quorum is lost for a moment
+		return opt
+	},
 	"old voters": func(seed uint64) Options { return scripted(seed, Options{script: unevenSilence, untimed: true}) },
 	"upgrade":    func(seed uint64) Options { return scripted(seed, Options{script: cutAndUpgrade, notUpgraded: true}) },
 	"slow start": func(seed uint64) Options { return scripted(seed, Options{script: cutWhileStarting(18 * time.Second)}) },
@@ -45,6 +50,9 @@ func link(w *world, a, b *node, cut bool) {
 	}
 }
 
+// cutStorage keeps a node from showing on the storage that it is alive, so that the leader does not wait for it.
+func cutStorage(w *world, n *node, cut bool) { w.setPorts(n, true, !cut) }
+
 // unevenSilence lets one node hear the leader for longer than the other, which is then elected with the first
 // node's vote. In some runs that node restarts meanwhile. The old leader keeps running, partitioned, with its
 // lease.
@@ -52,6 +60,7 @@ func unevenSilence(w *world) {
 	w.e.after(20*time.Second, nil, func() {
 		leader, deaf, voter := roles(w)
 		link(w, leader, deaf, true)
+		cutStorage(w, leader, true)
 		w.e.after(w.e.between(time.Second, 1400*time.Millisecond), nil, func() {
 			link(w, leader, voter, true)
 			if w.e.chance(2) {
@@ -84,6 +93,8 @@ func cutWhileStarting(takes time.Duration) func(*world) {
 		}
 		w.e.after(8*time.Second, nil, func() {
 			owner := w.node(w.nodes[0].clusterd.db.State().Groups[w.groups[0]].Owner)
+			cutStorage(w, owner, true)
+			w.e.after(5*time.Second, nil, func() { cutStorage(w, owner, false) })
 			for _, n := range w.nodes {
 				n.slowStart = 0
 				if n != owner {
@@ -114,6 +125,7 @@ func switchOffWhileWritesLinger(w *world) {
 			for _, n := range w.nodes {
 				link(w, owner, n, n != owner)
 			}
+			owner.writesNoHeartbeats = true
 			linger(true)
 			w.e.after(1500*time.Millisecond, nil, func() { linger(false) })
 		})

@@ -74,6 +74,12 @@ func (c *livenessCheck) wrong() string {
 		}
 	}
 	s := lead.db.State()
+	for _, n := range c.w.nodes {
+		if rec := s.Nodes[n.id]; rec.GetSilence() != nil || rec != nil && (n.noded.holding || n.noded.groupsStopped) {
+			return fmt.Sprintf("%s holds its VMs (%v), or its groups are stopped (%v), or it is silent: %v",
+				n.name, n.noded.holding, n.noded.groupsStopped, rec.Silence)
+		}
+	}
 	for _, id := range sorted(s.Nodes) {
 		if n := s.Nodes[id]; c.w.node(id) != nil && n.State != pb.NodeState_NODE_STATE_UP && !neededForItsPolicy(s, n) {
 			return fmt.Sprintf("%s is down: %v", n.Name, n.Fence)

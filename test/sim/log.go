@@ -46,6 +46,7 @@ func (c *logCheck) applied(r *replica, index, term, command uint64, cmd *pb.Comm
 			c.w.checks.drain.applied(r.incarnation, r.db.State(), cmd)
 			c.w.checks.liveness.applied(r.db.State(), cmd)
 			c.w.checks.policy.applied(r.incarnation, r.db.State(), cmd)
+			c.w.checks.kills.applied(r.db.State(), cmd)
 			c.w.checks.images.applied(r.db.State())
 			c.w.checks.networks.applied(r.db.State(), cmd)
 			c.w.checks.balance.applied(r.incarnation, cmd)

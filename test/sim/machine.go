@@ -122,7 +122,17 @@ func (c *machineCheck) landed(x *nexus, s stamp) {
 	}
 }
 
-// woken is called when a node or its noded resumes after a freeze. By then it must have killed the VMs that
+// thawed is called when the hold of a process ends. No other process of the VM may have run meanwhile.
+func (c *machineCheck) thawed(m *machine) {
+	if latest := c.current[m.key()]; m.running && latest != nil && latest != m && !slices.Contains(c.waking, m) {
+		c.w.fail("machine", "%s continues as process %d on %s after process %d ran on %s", m.group, m.pid, m.n.name, latest.pid, latest.n.name)
+	}
+	if other := c.elsewhere(m); other != nil {
+		c.w.fail("machine", "%s continues as process %d on %s, and runs on %s since quorum was forced", m.group, m.pid, m.n.name, other.n.name)
+	}
+}
+
+// woken is called when a node or its noded resumes after a freeze. By then it must have killed or frozen the VMs that
 // it may no longer run.
 func (c *machineCheck) woken(n *node) {
 	for _, m := range n.machines {

@@ -51,6 +51,20 @@ var mutants = []struct {
 	{"silent before the start", "silences", 3, 1, "a voter that has just started does not say that it heard no leader before"},
 	{"untimed vote ignored", "old voters", 3, 1, "a vote of an earlier version stands for no more silence than its timings promise"},
 	{"lease shortened at once", "upgrade", 3, 1, "after an upgrade the longer lease counts until no node holds one"},
+	{"lost lease kills", "outages", 0, 1, "a VM is killed only if its node was given up, or somebody has asked"},
+	{"leader never waits", "outages", 0, 1, "a node that writes heartbeats is not declared dead before the stated wait"},
+	{"no wait after an outage", "outages", 0, 1, "after an outage, the nodes may come back one by one"},
+	{"hold never ends", "outages", 0, 1, "no VM stays held when the faults have stopped"},
+	{"fence without a taker", "no other node may run it", 3, 1, "a node is not fenced if no other can take anything over"},
+	{"runs without a lease", "each side loses another volume", 3, 1, "a VM without a lease is held"},
+	{"one volume's lease is enough", "each side loses another volume", 3, 1, "a VM needs a lease from every volume of its node"},
+	{"revocation ignored", "isolated node is fenced now", 3, 1, "a node that reads its revocation gets no further lease"},
+	{"lease from the storage not revoked", "isolated node is fenced now", 3, 1, "a fence revokes the lease from the storage"},
+	{"lease from the storage not waited for", "isolated node is fenced now", 3, 1, "a fence waits until a revoked lease has ended"},
+	{"forced quorum revokes no lease", "quorum is forced beside it", 3, 1, "no VM continues on an old lease after a forced quorum"},
+	{"VM leaves a silent node", "isolation lasts", 3, 1, "a VM changes its owner only after a fence"},
+	{"services move before the lease ends", "silences", 3, 1, "an address leaves a silent node when the node's lease has ended"},
+	{"groups resume on a stale replica", "outages", 0, 1, "after a lapse, a node runs only the services and addresses that are still its own"},
 	{"append without flush", "disks", 0, 1, "what was acknowledged is durable"},
 	{"header before area", "disks", 0, 1, "a log turns to a new area only when that is durable"},
 	{"window skipped", "witness", 2, 3, "a host is fenced only when its block was unchanged for a whole window"},
@@ -151,6 +165,9 @@ func TestMutant(t *testing.T) {
 			}
 			if script, ok := scripts[m.theme]; ok {
 				opt = script(opt.Seed)
+			}
+			if _, ok := outageScripts[m.theme]; ok {
+				opt = staged(m.theme, opt.Seed)
 			}
 			if r := Run(opt); r.Violation != nil {
 				what, _, _ := strings.Cut(fmt.Sprint(r.Violation), "\n")

@@ -43,7 +43,7 @@ func (w *world) send(from, to uint64, arrive func()) {
 		w.e.after(w.e.between(20*time.Microsecond, 60*time.Microsecond), nil, arrive)
 		return
 	}
-	if w.isIsolated(from) || w.isIsolated(to) {
+	if w.isIsolated(from) || w.isIsolated(to) || w.isUnplugged(from) || w.isUnplugged(to) {
 		return
 	}
 	link := [2]uint64{from, to}

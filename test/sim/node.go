@@ -43,23 +43,26 @@ type node struct {
 	tool     *process // a process that runs instead of clusterd
 
 	powered, frozen bool
-	scrapped        bool            // permanently removed: never powered on again
-	broken          bool            // no QEMU can be started
-	cutOff          bool            // the node has no path to the LUNs of resource groups
-	lacksFile       bool            // localFile is missing
-	ownMounts       map[string]bool // groups' LUNs
-	slowStart       time.Duration   // extra delay when starting a VM
-	boots           int
-	networks        hostNetworks
-	images          bootDisks
-	command         command // the latest update command
-	starts          int     // number of clusterd starts
-	clusterd        *clusterd
-	noded           *noded
-	machines        []*machine
-	ended           []*machine    // that may still be dying
-	holds           time.Duration // when the lease expires, according to the mount holder
-	holding         bool          // the holder is waiting for that expiry
+	unplugged       bool // from all cluster networks
+	// writesNoHeartbeats stages a node that reaches the SAN, and whose noded is too slow to show it.
+	writesNoHeartbeats bool
+	scrapped           bool            // permanently removed: never powered on again
+	broken             bool            // no QEMU can be started
+	cutOff             bool            // the node has no path to the LUNs of resource groups
+	lacksFile          bool            // localFile is missing
+	ownMounts          map[string]bool // groups' LUNs
+	slowStart          time.Duration   // extra delay when starting a VM
+	boots              int
+	networks           hostNetworks
+	images             bootDisks
+	command            command // the latest update command
+	starts             int     // number of clusterd starts
+	clusterd           *clusterd
+	noded              *noded
+	machines           []*machine
+	ended              []*machine    // that may still be dying
+	holds              time.Duration // when the lease expires, according to the mount holder
+	holding            bool          // the holder is waiting for that expiry
 }
 
 func newNode(w *world, id uint64) *node {
@@ -98,7 +101,7 @@ func (n *node) real(d time.Duration) time.Duration { return d - d/1e6*time.Durat
 // process creates a process on this node.
 func (n *node) process(kind string) *process {
 	n.w.pids++
-	return &process{e: n.w.e, id: n.w.pids, name: n.name + "/" + kind, frozen: n.frozen}
+	return &process{e: n.w.e, id: n.w.pids, name: n.name + "/" + kind, frozen: n.frozen, hangs: n.frozen}
 }
 
 // every calls do in process p at intervals of d on the node's clock, until it returns false.
@@ -249,7 +252,7 @@ func (w *world) found() *raftpb.Snapshot {
 		}
 	}
 	format := w.nodes[0].formatOf()
-	if w.opt.notUpgraded || w.opt.script == nil && w.opt.Seed%3 == 0 && !w.needsClaims() && !w.unmaps() {
+	if w.opt.notUpgraded || w.opt.script == nil && w.opt.Seed%3 == 0 && !w.needsClaims() && !w.unmaps() && !w.hasOnlyOutages() {
 		format = min(format, cluster.LeaseFormat-1) // an upgrade shortens the leases
 	}
 	db := cluster.Found(&pb.Cluster{Id: w.id, Name: "sim", CreatedMs: at, Sensitivity: w.profile.Name, Format: format}, w.nodes[0].described())

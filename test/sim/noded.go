@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"quorate/cluster/fence"
+	"quorate/cluster/fence/storagelease"
 	"quorate/csv/volume"
 	"quorate/disk"
+	"quorate/internal/mutant"
 )
 
 // persistentState is the state that noded stores on the node's disk.
@@ -19,6 +21,7 @@ type persistentState struct {
 	configured     bool
 	epoch, fencedE uint64
 	lease, beat    time.Duration // the longest lease that it accepts, and the renewal interval
+	slot           int           // for leases from the storage
 	// luns maps the volumes to which this node may still have writes in flight to its keys.
 	luns     map[string]disk.Key
 	released map[string]uint64 // the epoch at which each volume was released
@@ -44,7 +47,10 @@ type noded struct {
 	losing  *lock            // held while a lease loss is handled
 	// addressing is held while an address is added or removed.
 	addressing *lock
-	watched    bool
+	// due is when followLeases runs next.
+	due                    time.Duration
+	lapse                  lapse
+	holding, groupsStopped bool
 }
 
 // These limits mirror those of cluster/keeper.
@@ -63,7 +69,7 @@ func (n *node) startNoded() {
 		admin: &lock{e: n.w.e}, coming: map[string]*lock{}, losing: &lock{e: n.w.e}, addressing: &lock{e: n.w.e}, started: n.mono(),
 	}
 	n.noded = d
-	d.killMachines() // their disks disappeared with the previous noded
+	d.endMachines() // their disks disappeared with the previous noded
 	d.dropAddresses()
 	for name, key := range d.conf.luns {
 		d.unclean[name] = &attached{d: d, name: name, l: n.w.luns["naa."+name], key: key, io: &lock{e: n.w.e}}
@@ -74,6 +80,7 @@ func (n *node) startNoded() {
 	var again func()
 	again = func() {
 		d.renew()
+		d.tendLeases()
 		n.w.e.after(n.real(cmp.Or(d.conf.beat, n.w.profile.LeaseBeat)), p, again)
 	}
 	n.w.e.after(n.w.e.between(0, n.w.profile.LeaseBeat), p, again)
@@ -86,8 +93,16 @@ func (d *noded) enterEpoch() {
 	}
 }
 
-// killMachines ends all VMs and services. The groups' disks end with them, as in the keeper.
+// killMachines is endMachines as a decision of the product.
 func (d *noded) killMachines() {
+	for _, m := range d.n.machines {
+		d.w.checks.kills.kills(m, "noded")
+	}
+	d.endMachines()
+}
+
+// endMachines ends all VMs and services. The groups' disks end with them, as in the keeper.
+func (d *noded) endMachines() {
 	clear(d.n.ownMounts)
 	for _, m := range d.n.machines {
 		m.end()
@@ -182,11 +197,17 @@ func (d *noded) granted(from, epoch uint64, sent time.Duration, a leaseAnswer) b
 	if d.conf.epoch != epoch || d.state != "waiting" && d.state != "active" {
 		return false
 	}
-	until, err := d.lease.Granted(sent, a.age, min(a.lease, d.conf.lease))
+	next := d.lease
+	until, err := next.Granted(sent, a.age, min(a.lease, d.conf.lease))
 	now := d.n.mono()
-	if err != nil || until <= now || d.state == "active" && d.until <= now {
+	if err != nil || until <= now || d.state == "active" && d.until <= now && !d.lapse.lasts() {
 		return false
 	}
+	if d.lapse.lasts() {
+		d.lapse.ended = now
+		d.w.tell(d.n.name, "has the lease from the leader again")
+	}
+	d.lease = next
 	d.until = until
 	d.leader = from
 	d.in = a.in
@@ -196,29 +217,11 @@ func (d *noded) granted(from, epoch uint64, sent time.Duration, a leaseAnswer) b
 		d.w.tell(d.n.name, "has the lease, epoch %d", epoch)
 	}
 	d.w.checks.address.seen(d.n)
-	d.watch()
+	d.followLeases()
 	return true
 }
 
-// watch fences the node when the lease expires.
-func (d *noded) watch() {
-	if d.watched {
-		return
-	}
-	d.watched = true
-	d.w.e.after(d.n.real(d.until-d.n.mono())+time.Microsecond, d.p, func() {
-		d.watched = false
-		switch {
-		case d.state != "active":
-		case d.until <= d.n.mono():
-			d.lose("its lease ran out")
-		default:
-			d.watch()
-		}
-	})
-}
-
-// permit is called before each write to a volume, and fails if the lease has expired.
+// permit fails if the lease from the leader has expired.
 func (d *noded) permit() error {
 	if d.n.mono() >= d.until {
 		return fence.ErrNoLease
@@ -226,7 +229,7 @@ func (d *noded) permit() error {
 	return nil
 }
 
-// lose handles the expiry of the lease or the removal of this node's key: it shuts the write gates, kills the
+// lose handles a fence: it shuts the write gates, kills the
 // VMs, and then completes pending I/O.
 func (d *noded) lose(why string) {
 	if d.state != "active" {
@@ -276,7 +279,7 @@ func (d *noded) save() error {
 func (d *noded) endEpoch() {
 	d.conf.fencedE = max(d.conf.fencedE, d.conf.epoch)
 	d.lease.Revoke()
-	d.until = 0
+	d.until, d.lapse, d.holding, d.groupsStopped = 0, lapse{}, false, false
 }
 
 // release stops everything cleanly and returns the lease. On success, this node can no longer write to any
@@ -404,7 +407,7 @@ func (a *attached) quieten() error {
 }
 
 // configure starts an epoch, after releasing everything from an earlier one.
-func (d *noded) configure(epoch uint64, lease, beat time.Duration) error {
+func (d *noded) configure(epoch uint64, lease, beat time.Duration, slot int) error {
 	k := &d.conf
 	if k.configured && k.epoch != epoch {
 		if _, err := d.release(); err != nil {
@@ -418,7 +421,7 @@ func (d *noded) configure(epoch uint64, lease, beat time.Duration) error {
 	k.configured = true
 	k.epoch = epoch
 	k.lease = lease
-	k.beat = beat
+	k.beat, k.slot = beat, slot
 	if err := d.save(); err != nil {
 		*k = before
 		return err
@@ -450,6 +453,10 @@ type attached struct {
 	// incarnation identifies the attachment. unmapping is set during a round of returnSpace.
 	incarnation uint64
 	unmapping   bool
+	// lease is the lease from the volume, which ends at until.
+	lease                           *storagelease.Lease
+	until                           time.Duration
+	tending, surveying, readmitting bool
 }
 
 // coordinator is the simulated part of a volume's coordinator: the epoch with which it writes metadata.
@@ -461,7 +468,7 @@ type coordinator struct {
 	unmapFenceable bool
 }
 
-func (d *noded) attach(name string, l *lun, key disk.Key, epoch uint64) error {
+func (d *noded) attach(name string, l *lun, key disk.Key, epoch, revokeBelow uint64) error {
 	if d.state != "active" || d.permit() != nil {
 		return fence.ErrNoLease
 	}
@@ -497,10 +504,13 @@ func (d *noded) attach(name string, l *lun, key disk.Key, epoch uint64) error {
 	defer cancel()
 	err = pastAttention(func() error { return x.ReadAt(ctx, make([]byte, blockSize), 0) })
 	if err == nil {
-		a.g, err = disk.NewGuard(x.asLUN(), disk.GuardOptions{Type: disk.WriteExclusiveRegistrantsOnly, Permit: d.permit, Persist: !l.forgets})
+		a.g, err = disk.NewGuard(x.asLUN(), disk.GuardOptions{Type: disk.WriteExclusiveRegistrantsOnly, Permit: a.permit, Persist: !l.forgets})
 	}
 	if err == nil {
 		err = a.g.Admit(ctx, key)
+	}
+	if err == nil && revokeBelow != 0 && !mutant.On("forced quorum revokes no lease") {
+		err = a.revoke(0, revokeBelow-1)
 	}
 	if err != nil {
 		_ = x.Close()
@@ -512,6 +522,7 @@ func (d *noded) attach(name string, l *lun, key disk.Key, epoch uint64) error {
 		return fence.ErrNoLease
 	}
 	d.volumes[name] = a
+	d.followLeases()
 	d.w.tell(d.n.name, "attaches %s with key %v", name, key)
 	d.n.every(d.p, time.Second, a.metadata)
 	if d.w.unmaps() {
@@ -529,6 +540,20 @@ func (a *attached) write(off int64, p []byte, limit time.Duration) error {
 
 // modify sends a command that may change the volume, after all abandoned ones have ended.
 func (a *attached) modify(limit time.Duration, send func(context.Context) error) error {
+	return a.whenFree(func() error {
+		ctx, cancel := a.d.p.withTimeout(context.Background(), limit)
+		defer cancel()
+		return a.send(ctx, send)
+	})
+}
+
+// modifyIn is modify with the caller's context.
+func (a *attached) modifyIn(ctx context.Context, send func(context.Context) error) error {
+	return a.whenFree(func() error { return a.send(ctx, send) })
+}
+
+// whenFree runs do while no other command is in progress, unless the gate is shut.
+func (a *attached) whenFree(do func() error) error {
 	if a.shut {
 		return disk.ErrFenced
 	}
@@ -537,8 +562,13 @@ func (a *attached) modify(limit time.Duration, send func(context.Context) error)
 	if a.shut {
 		return disk.ErrFenced
 	}
-	ctx, cancel := a.d.p.withTimeout(context.Background(), limit)
-	defer cancel()
+	return do()
+}
+
+func (a *attached) send(ctx context.Context, send func(context.Context) error) error {
+	if err := a.permit(); err != nil && a.uncertain && !disk.PermitWaived(ctx) { // the product's gate waits before its reset
+		return err
+	}
 	if a.uncertain { // an abandoned write must not land after this one
 		if err := a.reset(ctx); err != nil {
 			a.pathLost = true
@@ -564,7 +594,7 @@ func (a *attached) modify(limit time.Duration, send func(context.Context) error)
 
 func (a *attached) noteFence(err error) {
 	if errors.Is(err, disk.ErrFenced) && !a.shut && a.g.Fenced() != nil {
-		a.d.lose("another node has removed its key")
+		a.keyLost()
 	}
 }
 

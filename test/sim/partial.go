@@ -13,8 +13,8 @@ import (
 // component must keep running and failing over.
 
 // partialTime is the time within which unaffected groups must run again after a node is lost or returns. It
-// must cover the backoff after failed starts.
-const partialTime = 75 * time.Second
+// must cover the backoff after failed starts, and the wait of a new leader that has not attached a volume yet.
+const partialTime = cluster.ReturnWait + 15*time.Second
 
 // parts maps the values of Options.Part to functions that break and repair the component.
 var parts = map[string]func(w *world) (lose, mend func()){

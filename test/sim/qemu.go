@@ -129,6 +129,9 @@ func (m *machine) broken() {
 
 // connected reports whether two nodes reach each other over some network.
 func (w *world) connected(a, b uint64) bool {
+	if w.isUnplugged(a) || w.isUnplugged(b) {
+		return false
+	}
 	for _, t := range w.nets {
 		if !t.cut[[2]uint64{a, b}] && !t.cut[[2]uint64{b, a}] {
 			return true

@@ -218,6 +218,7 @@ func (h *handle) Kill(ctx context.Context) error {
 	if h.m.p.frozen {
 		h.c.w.done.Unhung++
 	}
+	h.c.w.checks.kills.kills(h.m, "clusterd")
 	h.m.quit()
 	return machines{h.c}.gone(ctx, h.m.group)
 }

@@ -61,7 +61,7 @@ func TestSeeds(t *testing.T) {
 			Seed: 60, Theme: "balance",
 		}, Options{Seed: 2, Theme: "roles"}, Options{Seed: 3, Theme: "roles"}, Options{Seed: 3, Theme: "reserve"},
 		Options{Seed: 10, Theme: "reserve"}, Options{Seed: 9, Theme: "switches"}, Options{Seed: 21, Theme: "switches"},
-		Options{Seed: 1, Theme: "shutdowns"}, Options{Seed: 2, Theme: "shutdowns"})
+		Options{Seed: 1, Theme: "shutdowns"}, Options{Seed: 2, Theme: "shutdowns"}, Options{Seed: 1, Theme: "outages"})
 	// A node is drained while it probes for the cluster's address.
 	runs = append(runs, Options{Seed: 1798879156424062, Theme: "networks"})
 	for _, opt := range runs {
@@ -80,6 +80,7 @@ func TestSeeds(t *testing.T) {
 		"machines that went elsewhere since they failed": all.Failovers, "rules that were found kept together": all.Together,
 		"machines that went on from a saved state": all.Restores, "moves that failed": all.MovesFailed, "late writes": all.LateWrites,
 		"reads": all.Reads, "addresses of the cluster that came up": all.Addresses, "judgements of a calm": all.Settled,
+		"VMs that were held": all.Holds, "leases from the storage": all.StorageLeases,
 		"formats after the first": int(all.Format) - cluster.OldestFormat,
 	} {
 		if n == 0 {

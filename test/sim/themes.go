@@ -45,6 +45,8 @@ var themes = []theme{
 		{"node hangs", 8, ""},
 		{"power fails", 8, ""},
 		{"power fails everywhere", 1, ""},
+		{"switch restarts", 2, ""},
+		{"node is isolated", 2, ""},
 		{"node is cut off", 8, ""},
 		{"node is not heard", 4, ""},
 		{"one way is cut", 5, ""},
@@ -369,7 +371,8 @@ func Themes() []string {
 		names = append(names, t.name)
 	}
 	return append(names, rolesTheme.name, reserveTheme.name, hardwareTheme.name, checkpointsTheme.name, backupsTheme.name, replicasTheme.name,
-		pathsTheme.name, claimsTheme.name, unmapTheme.name, fillsTheme.name, verdictTheme.name, networksTheme.name, imagesTheme.name)
+		pathsTheme.name, claimsTheme.name, unmapTheme.name, fillsTheme.name, verdictTheme.name, networksTheme.name, imagesTheme.name,
+		outagesTheme.name)
 }
 
 // rolesTheme uses resource groups instead of VMs. It runs only when selected by name.
@@ -419,7 +422,7 @@ var hardwareTheme = theme{"hardware", []chance{
 func pickTheme(r *rand.Rand, name string) *theme {
 	for _, t := range []*theme{
 		&rolesTheme, &reserveTheme, &hardwareTheme, &checkpointsTheme, &backupsTheme, &replicasTheme, &pathsTheme, &claimsTheme, &unmapTheme,
-		&fillsTheme, &verdictTheme, &networksTheme, &imagesTheme,
+		&fillsTheme, &verdictTheme, &networksTheme, &imagesTheme, &outagesTheme,
 	} {
 		if name == t.name {
 			return t

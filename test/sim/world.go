@@ -78,6 +78,8 @@ type Result struct {
 // Done counts the activity in a run. A run without activity proves nothing.
 type Done struct {
 	Commits, Elections, Takeovers, NodesDown, Fences, Starts, Moves, MovesFailed, LateWrites, Reads, Addresses, Settled int
+	// Holds counts the VMs that were held, and StorageLeases the renewals of leases from the storage.
+	Holds, StorageLeases int
 	// PathChanges counts failovers to the other path to a LUN.
 	PathChanges int
 	// Unmaps counts the UNMAPs that took effect, and ClaimsWithheld how often a coordinator had to leave a claim.
@@ -134,6 +136,8 @@ type Done struct {
 
 func (d *Done) add(o Done) {
 	d.Commits += o.Commits
+	d.Holds += o.Holds
+	d.StorageLeases += o.StorageLeases
 	d.PathChanges += o.PathChanges
 	d.Unmaps += o.Unmaps
 	d.ClaimsWithheld += o.ClaimsWithheld
@@ -379,7 +383,8 @@ func (w *world) begin() {
 // newest reports whether the cluster starts with the newest format, because the run needs its features.
 func (w *world) newest() bool {
 	return w.opt.Theme == "storage" || w.needsClaims() || w.opt.Part != "" || w.hasRoles() || w.isShort() ||
-		w.opt.script != nil || w.unmaps() || w.changesNetworks() || w.changesImages()
+		w.opt.script != nil || w.unmaps() || w.changesNetworks() || w.changesImages() || w.hasOnlyOutages() ||
+		w.opt.Seed%2 == 0 && w.opt.Seed%3 != 0 // other runs reach it by upgrades, if at all
 }
 
 // locate assigns the nodes to sites, depending on their number and the seed.
@@ -433,7 +438,7 @@ func (w *world) landing(l *lun) time.Duration {
 	if l.lingers {
 		often, most = 2, 5*time.Second
 	}
-	if w.e.chance(often) && !w.faults.calmed {
+	if w.e.chance(often) && !w.faults.calmed && !w.hasOnlyOutages() {
 		w.done.LateWrites++
 		return w.e.between(time.Millisecond, most)
 	}
