@@ -29,6 +29,7 @@ contents:
   - {src: packaging/quorate-tap.link, dst: /usr/lib/systemd/network/50-quorate-tap.link, file_info: {mode: 0644}}
   - {src: packaging/sysctl.conf, dst: /usr/lib/sysctl.d/60-quorate.conf, file_info: {mode: 0644}}
   - {src: packaging/drain, dst: /usr/lib/quorate/drain, file_info: {mode: 0755}}
+  - {src: packaging/with-long-leases, dst: /usr/lib/quorate/with-long-leases, file_info: {mode: 0755}}
   - {src: packaging/needrestart.conf, dst: /etc/needrestart/conf.d/quorate.conf, type: "config|noreplace", file_info: {mode: 0644}}
   - {src: packaging/apparmor/swtpm, dst: /usr/share/quorate/apparmor/swtpm, packager: deb, file_info: {mode: 0644}}
   - {src: packaging/apparmor/configure, dst: /usr/share/quorate/apparmor/configure, packager: deb, file_info: {mode: 0755}}

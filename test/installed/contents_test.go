@@ -42,7 +42,8 @@ var files = []string{
 	"/usr/share/doc/quorate/licenses/libiscsi_LGPL-2.1",
 	"/usr/share/doc/quorate/licenses/libiscsi_NOTICE",
 	"/usr/share/doc/quorate/licenses/novnc_MPL-2.0", "/usr/share/doc/quorate/licenses/xterm.js_LICENSE",
-	"/usr/lib/quorate/drain", "/etc/needrestart/conf.d/quorate.conf", "/usr/lib/systemd/network/50-quorate-tap.link",
+	"/usr/lib/quorate/drain", "/usr/lib/quorate/with-long-leases",
+	"/etc/needrestart/conf.d/quorate.conf", "/usr/lib/systemd/network/50-quorate-tap.link",
 }
 
 // TestPackages checks that both packages contain all files, and name their dependencies as their distribution
