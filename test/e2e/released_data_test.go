@@ -8,19 +8,38 @@ import (
 	"testing"
 
 	"quorate/cluster"
+	"quorate/internal/testkit/skip"
 	"quorate/test/internal/release"
 	"quorate/test/stage"
 )
 
-// TestDataOfTheSecondReleaseIsUsable lets 31bb8fc5 write a backup chain, a checkpoint, a replica at a second site and a backup
-// of the cluster's settings. Today's daemons then read and continue each of them. The VM db is never started, so the test
-// decides the content of its disk. The VM dc has a saved state and a checkpoint with memory, with hardware that a boot no longer
+// TestDataOfTheSecondReleaseIsUsable also has a VM with a saved state and a checkpoint with memory, with hardware that a boot no longer
 // gives it.
 func TestDataOfTheSecondReleaseIsUsable(t *testing.T) {
+	skip.Slow(t)
 	t.Parallel()
+	a := stage.RaiseWith(t, 1, release.Programs(t, release.Second))
+	useProtectionData := writeProtectionData(t, a)
+	a.Must("s1", "vm", "create", "dc", "--os", "windows", "--firmware", "bios", "--memory", "64MiB", "--disk-size", "16MiB",
+		"--network", "br0")
+	mustRunAll(a, "vm add dc", "vm start dc", "checkpoint create dc --memory", "vm save dc")
+
+	upgradeSingleNode(a)
+
+	mustRunAll(a, "vm set dc --upgrade-devices", "vm start dc", "checkpoint revert dc --yes")
+	if out := a.Must("s1", "vm", "show", "dc"); !strings.Contains(out, "After the next start  tablet") {
+		t.Fatalf("vm show does not list the tablet as pending, so the VM has booted instead of resuming:\n%s", out)
+	}
+	mustRunAll(a, "vm stop dc --hard", "vm delete dc --yes")
+	useProtectionData()
+}
+
+// writeProtectionData creates a cluster of one node and a second site, and lets them write a backup chain, a checkpoint, a replica and a
+// backup of the cluster's settings. Call use after the upgrade of a: it upgrades the second site, and reads and continues each of them.
+// The VM db is never started, so the test decides the content of its disk.
+func writeProtectionData(t *testing.T, a *stage.Stage) (use func()) {
 	dir := t.TempDir() // visible to all nodes
 	target, settings := filepath.Join(dir, "nas"), filepath.Join(dir, "settings.backup")
-	a := stage.RaiseWith(t, 1, release.Programs(t, release.Second))
 	b, _ := a.Beside(1)
 	a.Check(os.Mkdir(target, 0o700))
 	for name, site := range map[string]*stage.Stage{stage.Cluster: a, "site-b": b} {
@@ -41,49 +60,42 @@ func TestDataOfTheSecondReleaseIsUsable(t *testing.T) {
 	a.Must("s1", "replica", "sync", "db")
 	a.Must("s1", "checkpoint", "create", "db", "--name", "old")
 	a.Must("s1", "cluster", "backup", settings)
-	a.Must("s1", "vm", "create", "dc", "--os", "windows", "--firmware", "bios", "--memory", "64MiB", "--disk-size", "16MiB",
-		"--network", "br0")
-	for _, command := range []string{"vm add dc", "vm start dc", "checkpoint create dc --memory", "vm save dc"} {
-		a.Must("s1", strings.Fields(command)...)
-	}
 
-	upgradeSingleNode(a)
-	upgradeSingleNode(b)
+	return func() {
+		upgradeSingleNode(b)
+		a.Must("s1", "backup", "verify", "db")
+		points := backupPoints(a, "db")
+		if len(points) != 2 || points[1].Full {
+			a.Fatalf("backup list = %+v, want a full and an incremental restore point", points)
+		}
+		for i, want := range []string{first, second} {
+			name := fmt.Sprint("restored", i)
+			a.Must("s1", "backup", "restore", "db@"+points[i].ID, "--as", name)
+			sameDisk(a, name, want)
+		}
+		a.Must("s1", "vm", "clone", "db", "clone", "--from-checkpoint", "old")
+		sameDisk(a, "clone", second)
+		a.Must("s1", "checkpoint", "revert", "db", "old", "--yes")
+		a.Must("s1", "checkpoint", "delete", "db", "--all")
+		sameDisk(a, "db", second)
+		third := writeDisk(a, dir, 2)
+		a.Must("s1", "backup", "run", "db")
+		a.Must("s1", "backup", "restore", "db", "--as", "continued")
+		sameDisk(a, "continued", third)
+		b.Must("s1", "replica", "failover", "db", "--yes", "--stay-off")
+		sameDisk(b, "db", third)
 
-	for _, command := range []string{"vm set dc --upgrade-devices", "vm start dc", "checkpoint revert dc --yes"} {
-		a.Must("s1", strings.Fields(command)...)
+		a.Must("s1", "cluster", "destroy", "--cluster-name", stage.Cluster)
+		a.Must("s1", "cluster", "restore", settings, "--node", "s1", "--force")
+		a.Must("s1", "vm", "show", "db")
 	}
-	if out := a.Must("s1", "vm", "show", "dc"); !strings.Contains(out, "After the next start  tablet") {
-		t.Fatalf("vm show does not list the tablet as pending, so the VM has booted instead of resuming:\n%s", out)
-	}
-	a.Must("s1", "vm", "stop", "dc", "--hard")
-	a.Must("s1", "vm", "delete", "dc", "--yes")
+}
 
-	a.Must("s1", "backup", "verify", "db")
-	points := backupPoints(a, "db")
-	if len(points) != 2 || points[1].Full {
-		t.Fatalf("backup list = %+v, want a full and an incremental restore point", points)
+// mustRunAll runs commands of clusterctl on s1. Their arguments are separated by spaces.
+func mustRunAll(s *stage.Stage, commands ...string) {
+	for _, command := range commands {
+		s.Must("s1", strings.Fields(command)...)
 	}
-	for i, want := range []string{first, second} {
-		name := fmt.Sprint("restored", i)
-		a.Must("s1", "backup", "restore", "db@"+points[i].ID, "--as", name)
-		sameDisk(a, name, want)
-	}
-	a.Must("s1", "vm", "clone", "db", "clone", "--from-checkpoint", "old")
-	sameDisk(a, "clone", second)
-	a.Must("s1", "checkpoint", "revert", "db", "old", "--yes")
-	a.Must("s1", "checkpoint", "delete", "db", "--all")
-	sameDisk(a, "db", second)
-	third := writeDisk(a, dir, 2)
-	a.Must("s1", "backup", "run", "db")
-	a.Must("s1", "backup", "restore", "db", "--as", "continued")
-	sameDisk(a, "continued", third)
-	b.Must("s1", "replica", "failover", "db", "--yes", "--stay-off")
-	sameDisk(b, "db", third)
-
-	a.Must("s1", "cluster", "destroy", "--cluster-name", stage.Cluster)
-	a.Must("s1", "cluster", "restore", settings, "--node", "s1", "--force")
-	a.Must("s1", "vm", "show", "db")
 }
 
 // writeDisk fills one MiB of the disk of the VM db with random data, and returns the path of a copy of the disk.

@@ -3,32 +3,108 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"quorate/cluster"
 	"quorate/internal/testkit/skip"
 	"quorate/test/internal/release"
+	"quorate/test/lab"
 	"quorate/test/stage"
 )
 
 // TestRollingUpgrade upgrades a cluster from each release and from the previous commit to this one, node by node, while
-// a VM runs. In between, a VM that the newer version started migrates to the node with the older version and back.
+// a VM runs. In between, one network fails, and a VM that the newer version started migrates to the node with the older version and back.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	for name, commit := range map[string]string{
-		"first release": release.First, "second release": release.Second, "third release": release.Third,
-		"previous commit": "HEAD~1",
+	for name, c := range map[string]struct {
+		commit      string
+		leaderFirst bool
+	}{
+		"first release":                {commit: release.First},
+		"second release":               {commit: release.Second},
+		"third release":                {commit: release.Third},
+		"fourth release, leader last":  {commit: release.Fourth},
+		"fourth release, leader first": {commit: release.Fourth, leaderFirst: true},
+		"previous commit":              {commit: "HEAD~1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if commit == "HEAD~1" {
-				skip.Slow(t) // its programs are never cached
+			if c.commit != release.Fourth {
+				skip.Slow(t) // only adjacent releases must run together
 			}
-			roll(t, release.Resolve(t, commit))
+			roll(t, release.Resolve(t, c.commit), c.leaderFirst)
 		})
 	}
 }
+
+// TestUpgradedNodeHoldsItsVMWhileVersionsDiffer cuts all networks of both nodes for longer than a lease, when only the VM's node has
+// been upgraded.
+func TestUpgradedNodeHoldsItsVMWhileVersionsDiffer(t *testing.T) {
+	t.Parallel()
+	s := raiseWithVM(t, 2, release.Fourth)
+	upgraded, old := "s1", "s2"
+	upgradeByPackage(s, upgraded)
+	s.Healthy()
+	pid := vmProcess(s, upgraded)
+	s.Cut(old, "all")
+	s.Cut(upgraded, "all")
+	s.Pass(5 * time.Second)
+	// A leader of the fourth release does not wait for nodes that return after it, and would rightly take the VM over.
+	s.Heal(upgraded, "all")
+	s.AwaitLeader(upgraded)
+	s.Heal(old, "all")
+	s.Healthy()
+	checkSameProcess(s, upgraded, pid, "a cut of all networks")
+}
+
+// raiseWithVM creates a healthy cluster with the programs of a commit, and a VM that runs on s1.
+func raiseWithVM(t *testing.T, nodes int, commit string) *stage.Stage {
+	s := stage.RaiseWith(t, nodes, release.Programs(t, commit))
+	s.Tell("the nodes have the programs of %s", commit[:7])
+	s.Create()
+	s.Furnish()
+	s.Healthy()
+	return s
+}
+
+func leaderOf(s *stage.Stage) (leader string) {
+	s.Eventually("the cluster has a leader", func() error {
+		q, err := s.QuorumOf("s1")
+		if leader = q.Leader; err == nil && (q.Stale || leader == "") {
+			err = fmt.Errorf("the leader is %q (stale: %v)", leader, q.Stale)
+		}
+		return err
+	})
+	return leader
+}
+
+// vmProcess returns the PID of the VM's QEMU, which must run on the node.
+func vmProcess(s *stage.Stage, node string) string {
+	return s.MustSh(node, "pgrep -f '^[^ ]*qemu-system.*guest="+stage.Machine+"'")
+}
+
+func checkSameProcess(s *stage.Stage, node, pid, after string) {
+	s.Counts()
+	if now := vmProcess(s, node); now != pid {
+		s.Fatalf("the PID of the VM after %s = %s, want %s unchanged", after, now, pid)
+	}
+}
+
+// cutOneNetwork checks that the VM, which runs on owner, does not notice when the nodes have only their other networks for two leases.
+func cutOneNetwork(s *stage.Stage, owner string) {
+	pid := vmProcess(s, owner)
+	s.Cut(owner, lab.Clients)
+	s.Pass(5 * time.Second)
+	s.Heal(owner, lab.Clients)
+	s.Healthy()
+	checkSameProcess(s, owner, pid, "a cut of one network")
+}
+
+// reliableHandoverFormat is the first database format whose programs always hand the leadership over when they stop.
+const reliableHandoverFormat = 17
 
 // format is the database format as `cluster show` reports it.
 type format struct {
@@ -42,40 +118,50 @@ func formatOf(s *stage.Stage, node string) (f format) {
 	return f
 }
 
-func roll(t *testing.T, from string) {
-	programs := release.Programs(t, from)
-	s := stage.RaiseWith(t, 2, programs)
-	s.Tell("the nodes have the programs of %s", from[:7])
-	s.Create()
-	s.Furnish()
-	s.Healthy()
+func roll(t *testing.T, from string, leaderFirst bool) {
+	s := raiseWithVM(t, 2, from)
 	administrator := export(s, "anna")
-	s.Upgrade("s2")
+	first := leaderOf(s)
+	if !leaderFirst {
+		first = s.Other(first)
+	}
+	last := s.Other(first)
+	adjacent := !slices.Contains([]string{release.First, release.Second, release.Third}, from)
+	upgrade := s.Upgrade // this stops noded too, which suits a node without a VM
+	if adjacent {
+		upgrade = func(node string) { upgradeByPackage(s, node) }
+	}
+	pid := vmProcess(s, "s1")
+	upgrade(first)
 	s.Healthy()
-	s.Eventually("s2 reports its capabilities", func() error {
-		if f := formatOf(s, "s2"); f.Format < cluster.Format && len(f.FormatWaits) == 0 {
+	checkSameProcess(s, "s1", pid, "the upgrade of "+first)
+	s.Eventually(first+" reports its capabilities", func() error {
+		if f := formatOf(s, first); f.Format < cluster.Format && len(f.FormatWaits) == 0 {
 			return fmt.Errorf("%+v", f)
 		}
 		return nil
 	})
-	if f := formatOf(s, "s2"); f.Format < cluster.Format {
-		// s1 does not support the newer format yet, so the upgrade is rejected with a reason.
-		if _, errs, code := s.Ctl("s2", "cluster", "upgrade"); code == 0 || !strings.Contains(errs, "s1") {
-			t.Fatalf("cluster upgrade while s1 is old: status %d, stderr %q, want a refusal that names s1", code, errs)
+	if f := formatOf(s, first); f.Format < cluster.Format {
+		// The other node does not support the newer format yet, so the upgrade is rejected with a reason.
+		if _, errs, code := s.Ctl(first, "cluster", "upgrade"); code == 0 || !strings.Contains(errs, last) {
+			t.Fatalf("cluster upgrade while %s is old: status %d, stderr %q, want a refusal that names it", last, code, errs)
 		}
 		s.Tell("the database stays at format %d: %v", f.Format, f.FormatWaits)
 	}
-	s.Home("s2")
-	s.Must("s2", "vm", "stop", stage.Machine)
-	s.Must("s2", "vm", "start", stage.Machine)
+	if adjacent {
+		cutOneNetwork(s, "s1")
+	}
+	s.Home(first)
+	s.Must(first, "vm", "stop", stage.Machine)
+	s.Must(first, "vm", "start", stage.Machine)
 	s.Counts()
 	boots := len(s.Console().Boots)
-	s.Home("s1")
-	s.Home("s2")
-	if formatOf(s, "s2").Format < cluster.Format {
-		s.AwaitLeader("s2") // it relieves a leader of an earlier release
+	s.Home(last)
+	s.Home(first)
+	if formatOf(s, first).Format < reliableHandoverFormat {
+		s.AwaitLeader(first) // it relieves a leader of such a release
 	}
-	s.Upgrade("s1")
+	upgrade(last)
 	s.Healthy()
 	s.Eventually("both nodes report their capabilities", func() error {
 		if f := formatOf(s, "s1"); f.FormatReachable != cluster.Format || len(f.FormatWaits) > 0 {
@@ -95,7 +181,7 @@ func roll(t *testing.T, from string) {
 	if n := len(s.Console().Boots); n != boots {
 		t.Fatalf("the VM restarted %d times during the upgrade, want 0", n-boots)
 	}
-	serves(s, programs)
+	serves(s, release.Programs(t, from))
 }
 
 // serves runs the previous clusterctl against the current daemons. Its commands must work, and their JSON

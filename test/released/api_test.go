@@ -38,7 +38,7 @@ func TestExportedNamesAreKept(t *testing.T) {
 	release.Run(t, ".", "go", "install", apidiff)
 	tool, today := filepath.Join(bin, "apidiff"), filepath.Join(bin, "today")
 	release.Run(t, "../..", tool, "-m", "-w", today, "quorate")
-	for _, hash := range []string{release.First, release.Second, release.Third} {
+	for _, hash := range release.All {
 		released := release.Cached(t, hash, "api", func(dir string) {
 			release.Run(t, release.Source(t, hash), tool, "-m", "-w", filepath.Join(dir, "export"), "quorate")
 		})

@@ -15,7 +15,7 @@ import (
 )
 
 // previousRelease is the commit of the package from which the upgrade starts.
-const previousRelease = "f3139bd1"
+const previousRelease = "1325a0ea"
 
 // treeScript builds a Debian 13 root file system in $1 from the host's package mirror. It includes the
 // dependencies of Quorate's package, since the servers cannot download anything.

@@ -289,11 +289,17 @@ func (s *Stage) Upgrade(node string) {
 	for _, d := range []string{"clusterd", "noded"} {
 		s.Check(s.Lab.StopDaemon(context.Background(), node, d))
 	}
-	s.Check(s.Lab.Install(node, bin))
+	s.Install(node)
 	for _, d := range []string{"noded", "clusterd"} {
 		s.Check(s.Lab.StartDaemon(context.Background(), node, d))
 	}
 	s.Answers(node)
+}
+
+// Install gives a node the programs of this version. Its running daemons stay as they are.
+func (s *Stage) Install(node string) {
+	s.t.Helper()
+	s.Check(s.Lab.Install(node, bin))
 }
 
 // Pass sleeps. It is for steps in which time must pass and there is no condition to wait for.

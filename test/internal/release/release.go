@@ -18,7 +18,11 @@ const (
 	First  = "da88366b1438751d5d24c9c8ba73913a231da009"
 	Second = "31bb8fc56f53d1fc4aa3bea325980374512c6fdf"
 	Third  = "f3139bd1eebac14c54ad451c6b9664f40f94147a"
+	Fourth = "1325a0ea406437dca94c0742ce81722e469138b5"
 )
+
+// All lists the released commits, the oldest first.
+var All = []string{First, Second, Third, Fourth}
 
 // Resolve returns the full hash of a commit, or skips the test if this copy of the source has no history.
 func Resolve(t *testing.T, commit string) string {
@@ -59,7 +63,7 @@ func Build(t *testing.T, commit, dir, linkerFlags string, buildFlags ...string) 
 func Cached(t *testing.T, hash, name string, fill func(dir string)) string {
 	t.Helper()
 	cache, err := os.UserCacheDir()
-	if err != nil || hash != First && hash != Second && hash != Third {
+	if err != nil || !slices.Contains(All, hash) {
 		cache = t.TempDir()
 	}
 	dir := filepath.Join(cache, "quorate-releases", hash, name)
