@@ -39,7 +39,11 @@ func AddVerdict(status *apipb.StatusResponse, s *pb.State, now time.Time) {
 	}
 	for _, p := range promise.All {
 		info := &apipb.PromiseInfo{Name: p.Name, MaxAgeMs: p.MaxAge.Milliseconds()}
-		info.Text, info.CodedText = messagepb.Split(p.Says.With())
+		says := p.Says.With()
+		if q := status.Quorum; p.Says == catalog.PromiseQuorum && q.GetFailoverWait() != "" {
+			says = catalog.PromiseQuorumAfterWait.With(q.CodedFailoverWait.Text(q.FailoverWait))
+		}
+		info.Text, info.CodedText = messagepb.Split(says)
 		if p.Used != nil && !p.Used(s) {
 			info.State = unused
 		}

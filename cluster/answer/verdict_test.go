@@ -259,3 +259,13 @@ func BenchmarkVerdict(b *testing.B) {
 		}
 	})
 }
+
+func TestQuorumPromiseNamesTheWaitForAWitnessOnAShare(t *testing.T) {
+	status := &apipb.StatusResponse{Quorum: &apipb.QuorumInfo{State: "ok", FailoverWait: "a failover waits for about 45 s"}}
+	AddVerdict(status, wellCluster(), verdictNow)
+	for _, p := range status.Promises {
+		if strings.Contains(p.Text, status.Quorum.FailoverWait) != (p.Name == "quorum") {
+			t.Errorf("the promise %s says %q, want the wait in that of the quorum alone", p.Name, p.Text)
+		}
+	}
+}

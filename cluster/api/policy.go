@@ -128,6 +128,7 @@ func (h *API) Plan(ctx context.Context, r *connect.Request[apipb.PlanRequest]) (
 	}
 	quorum := m.CodedQuorumWithout(s, lost)
 	res := &apipb.PlanResponse{Quorum: quorum.String(), CodedQuorum: messagepb.Of(quorum)}
+	res.FailoverWait, res.CodedFailoverWait = messagepb.Split(m.FailoverWait(s, lost))
 	for _, l := range plan {
 		why := l.CodedWhy.Or(l.Why)
 		item := &apipb.PlanItem{

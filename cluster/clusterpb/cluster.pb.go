@@ -8562,22 +8562,23 @@ func (x *NodeChecks) GetClockAheadMs() int64 {
 }
 
 type NodeFindings struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	Files             map[string]bool        `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                          // whether the node has each file outside the volumes that a VM needs
-	CpuModels         map[string]bool        `protobuf:"bytes,2,rep,name=cpu_models,json=cpuModels,proto3" json:"cpu_models,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // whether its QEMU knows each CPU model that a VM names
-	Targets           []*TargetCheck         `protobuf:"bytes,3,rep,name=targets,proto3" json:"targets,omitempty"`                                                                                                 // sorted by name
-	TimeFault         string                 `protobuf:"bytes,4,opt,name=time_fault,json=timeFault,proto3" json:"time_fault,omitempty"`                                                                            // why its clock follows no time source
-	Certificates      []*CertificateCheck    `protobuf:"bytes,5,rep,name=certificates,proto3" json:"certificates,omitempty"`
-	SystemDiskPercent uint32                 `protobuf:"varint,6,opt,name=system_disk_percent,json=systemDiskPercent,proto3" json:"system_disk_percent,omitempty"` // how full the file system of its log is; 0: not nearly full
-	RecordFault       string                 `protobuf:"bytes,7,opt,name=record_fault,json=recordFault,proto3" json:"record_fault,omitempty"`                      // why it cannot write its record of changes
-	SyslogFault       string                 `protobuf:"bytes,8,opt,name=syslog_fault,json=syslogFault,proto3" json:"syslog_fault,omitempty"`                      // why the syslog server does not take its entries
-	Hardware          []*HardwareFinding     `protobuf:"bytes,9,rep,name=hardware,proto3" json:"hardware,omitempty"`
-	SettingsFault     string                 `protobuf:"bytes,10,opt,name=settings_fault,json=settingsFault,proto3" json:"settings_fault,omitempty"` // why the server does not have the ServerSettings
-	Ups               *UpsCheck              `protobuf:"bytes,11,opt,name=ups,proto3" json:"ups,omitempty"`                                          // unset: none is watched, or its first poll has not ended
-	NetworkFault      string                 `protobuf:"bytes,20,opt,name=network_fault,json=networkFault,proto3" json:"network_fault,omitempty"`    // how its networks differ from the plan
-	HistoryFault      string                 `protobuf:"bytes,21,opt,name=history_fault,json=historyFault,proto3" json:"history_fault,omitempty"`    // why it cannot write its history of load
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	Files               map[string]bool        `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                          // whether the node has each file outside the volumes that a VM needs
+	CpuModels           map[string]bool        `protobuf:"bytes,2,rep,name=cpu_models,json=cpuModels,proto3" json:"cpu_models,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // whether its QEMU knows each CPU model that a VM names
+	Targets             []*TargetCheck         `protobuf:"bytes,3,rep,name=targets,proto3" json:"targets,omitempty"`                                                                                                 // sorted by name
+	TimeFault           string                 `protobuf:"bytes,4,opt,name=time_fault,json=timeFault,proto3" json:"time_fault,omitempty"`                                                                            // why its clock follows no time source
+	Certificates        []*CertificateCheck    `protobuf:"bytes,5,rep,name=certificates,proto3" json:"certificates,omitempty"`
+	SystemDiskPercent   uint32                 `protobuf:"varint,6,opt,name=system_disk_percent,json=systemDiskPercent,proto3" json:"system_disk_percent,omitempty"` // how full the file system of its log is; 0: not nearly full
+	RecordFault         string                 `protobuf:"bytes,7,opt,name=record_fault,json=recordFault,proto3" json:"record_fault,omitempty"`                      // why it cannot write its record of changes
+	SyslogFault         string                 `protobuf:"bytes,8,opt,name=syslog_fault,json=syslogFault,proto3" json:"syslog_fault,omitempty"`                      // why the syslog server does not take its entries
+	Hardware            []*HardwareFinding     `protobuf:"bytes,9,rep,name=hardware,proto3" json:"hardware,omitempty"`
+	SettingsFault       string                 `protobuf:"bytes,10,opt,name=settings_fault,json=settingsFault,proto3" json:"settings_fault,omitempty"`                        // why the server does not have the ServerSettings
+	Ups                 *UpsCheck              `protobuf:"bytes,11,opt,name=ups,proto3" json:"ups,omitempty"`                                                                 // unset: none is watched, or its first poll has not ended
+	NetworkFault        string                 `protobuf:"bytes,20,opt,name=network_fault,json=networkFault,proto3" json:"network_fault,omitempty"`                           // how its networks differ from the plan
+	HistoryFault        string                 `protobuf:"bytes,21,opt,name=history_fault,json=historyFault,proto3" json:"history_fault,omitempty"`                           // why it cannot write its history of load
+	WitnessLeaseSeconds uint32                 `protobuf:"varint,7200,opt,name=witness_lease_seconds,json=witnessLeaseSeconds,proto3" json:"witness_lease_seconds,omitempty"` // the lease time of the file server of a witness on a share; 0: not known
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *NodeFindings) Reset() {
@@ -8699,6 +8700,13 @@ func (x *NodeFindings) GetHistoryFault() string {
 		return x.HistoryFault
 	}
 	return ""
+}
+
+func (x *NodeFindings) GetWitnessLeaseSeconds() uint32 {
+	if x != nil {
+		return x.WitnessLeaseSeconds
+	}
+	return 0
 }
 
 // HardwareFinding is a part of a server that needs attention, or a check of its parts that has no result.
@@ -32679,7 +32687,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\x12&\n" +
 	"\x0fhad_time_source\x18\x05 \x01(\bR\rhadTimeSource\x12\x18\n" +
 	"\aexpired\x18\x06 \x01(\bR\aexpired\x12$\n" +
-	"\x0eclock_ahead_ms\x18\a \x01(\x03R\fclockAheadMs\"\x95\x06\n" +
+	"\x0eclock_ahead_ms\x18\a \x01(\x03R\fclockAheadMs\"\xd0\x06\n" +
 	"\fNodeFindings\x12A\n" +
 	"\x05files\x18\x01 \x03(\v2+.quorate.cluster.v1.NodeFindings.FilesEntryR\x05files\x12N\n" +
 	"\n" +
@@ -32696,7 +32704,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	" \x01(\tR\rsettingsFault\x12.\n" +
 	"\x03ups\x18\v \x01(\v2\x1c.quorate.cluster.v1.UpsCheckR\x03ups\x12#\n" +
 	"\rnetwork_fault\x18\x14 \x01(\tR\fnetworkFault\x12#\n" +
-	"\rhistory_fault\x18\x15 \x01(\tR\fhistoryFault\x1a8\n" +
+	"\rhistory_fault\x18\x15 \x01(\tR\fhistoryFault\x129\n" +
+	"\x15witness_lease_seconds\x18\xa08 \x01(\rB\x04\x88\xb5\x18\x12R\x13witnessLeaseSeconds\x1a8\n" +
 	"\n" +
 	"FilesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

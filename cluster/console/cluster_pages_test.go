@@ -63,6 +63,17 @@ func TestClusterPages(t *testing.T) {
 	}
 }
 
+func TestWaitForAWitnessOnAShareIsShown(t *testing.T) {
+	f := equippedFake()
+	f.failoverWait = "if s1 fails, a failover waits for about 45 s"
+	f.change(func(s *apipb.StatusResponse) { s.Promises = []*apipb.PromiseInfo{{Name: "quorum", State: "holds"}} })
+	c, s := serve(t, f)
+	anna := browser(t, c, s, "anna")
+	for _, path := range []string{"/", "/settings", "/what-if?node=WS08R2-S1"} {
+		has(t, anna, s.URL+path, "If s1 fails, a failover waits for about 45 s.", "!would keep")
+	}
+}
+
 // TestStalledCallHoldsUpOnlyItsPart checks pages whose calls wait for a node that is down.
 func TestStalledCallHoldsUpOnlyItsPart(t *testing.T) {
 	t.Parallel()

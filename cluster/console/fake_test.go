@@ -50,6 +50,8 @@ type fake struct {
 	hasOwner  bool         // anna is an owner
 	alone     bool         // the node is in no cluster
 	large     int          // number of extra nodes, which run 4,000 VMs
+	// failoverWait is the wait for a witness on a share, in the status and in each plan.
+	failoverWait string
 	// changes are made to each status; guarded by mu.
 	changes []func(*apipb.StatusResponse)
 	// hangs blocks the backup target "far" until it is closed. If it is nil, that target does not exist.
@@ -197,6 +199,7 @@ func (f *fake) Status(context.Context, *connect.Request[apipb.StatusRequest]) (*
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	s.Quorum.FailoverWait = f.failoverWait
 	for _, change := range f.changes {
 		change(s)
 	}
@@ -382,7 +385,8 @@ func (f *fake) Plan(_ context.Context, r *connect.Request[apipb.PlanRequest]) (*
 		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("no node would be left"))
 	}
 	return connect.NewResponse(&apipb.PlanResponse{
-		Items: []*apipb.PlanItem{{Name: "vWS08-SQL01", Kind: "machine", To: "WS08R2-S2", Why: "it is the only other node"}},
+		FailoverWait: f.failoverWait,
+		Items:        []*apipb.PlanItem{{Name: "vWS08-SQL01", Kind: "machine", To: "WS08R2-S2", Why: "it is the only other node"}},
 	}), nil
 }
 

@@ -72,6 +72,8 @@ func (m *Member) QuorumInfo(s *pb.State) *apipb.QuorumInfo {
 	}
 	if cluster.HasWitness(s.Quorum) {
 		q.Witness = m.witnessInfo(s)
+		host := m.WitnessHost(s.Quorum.WitnessVoter)
+		q.FailoverWait, q.CodedFailoverWait = messagepb.Split(failoverWait(s, standing, host, []uint64{host}))
 	}
 	return q
 }

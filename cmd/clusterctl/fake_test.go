@@ -43,6 +43,8 @@ type fake struct {
 	// quarantined makes s1 quarantined.
 	quarantined bool
 	updateFails bool
+	// failoverWait is the wait for a witness on a share, in the status and in each plan.
+	failoverWait string
 	// stopped holds the responses to the next VmStop calls; the last one repeats. off is a VM that has shut
 	// down.
 	stopped []*apipb.VmStopResponse

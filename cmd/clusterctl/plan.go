@@ -65,6 +65,9 @@ func (a *app) plan(ctx context.Context, cl *client.Client, lost []string) error 
 		}
 	} else {
 		a.planTable(p, lost)
+		if p.FailoverWait != "" {
+			a.printf("\nNote: %s.\n", clean(p.FailoverWait))
+		}
 	}
 	var nowhere []string
 	for _, i := range p.Items {

@@ -41,7 +41,7 @@ func (f *fake) Explain(context.Context, *connect.Request[apipb.ExplainRequest]) 
 }
 
 func (f *fake) Plan(_ context.Context, r *connect.Request[apipb.PlanRequest]) (*connect.Response[apipb.PlanResponse], error) {
-	res := &apipb.PlanResponse{Items: []*apipb.PlanItem{
+	res := &apipb.PlanResponse{FailoverWait: f.failoverWait, Items: []*apipb.PlanItem{
 		{Name: "Volume1", Kind: "volume", From: "s1", To: "s2", Why: "s1 is down and can no longer write to it"},
 		{Name: "web2", Kind: "machine", From: "s1", To: "s2", Off: true, Why: "s1 is down; chosen because no other node can take it"},
 		{Name: "vWS08-SQL01", Kind: "machine", From: "s1", Why: "no node can take it; not s2: 512 MiB are free, 2048 are needed"},
@@ -50,6 +50,18 @@ func (f *fake) Plan(_ context.Context, r *connect.Request[apipb.PlanRequest]) (*
 		res.Quorum = "lost, were s1 and s2 lost at once"
 	}
 	return connect.NewResponse(res), nil
+}
+
+func TestWaitForAWitnessOnAShareIsShown(t *testing.T) {
+	f := newFake(t)
+	f.failoverWait = "if s1 fails, a failover waits for about 45 s"
+	for _, line := range []string{"status", "quorum show", "plan --kill s1"} {
+		for _, output := range []string{"", " -o json"} {
+			if r := f.run(t, strings.Fields(line+output)...); !strings.Contains(r.out, f.failoverWait) {
+				t.Errorf("%s%s lacks %q:\n%s%s", line, output, f.failoverWait, r.out, r.err)
+			}
+		}
+	}
 }
 
 // TestGroupSetSendsOnlyGivenFlags checks that `group set` changes only the given settings.

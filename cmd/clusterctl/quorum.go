@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"connectrpc.com/connect"
+	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	"quorate/cluster/api/apipb"
@@ -68,11 +69,16 @@ func (c *cmdQuorumShow) run(ctx context.Context, cl *client.Client, _ []string) 
 }
 
 func (a *app) printQuorum(q *apipb.QuorumInfo) {
-	printPairs(a.out,
+	rows := []table.Row{
 		row("Mode", q.GetMode()), row("Why", q.GetWhy()), row("State", q.GetState()),
 		row("Votes", fmt.Sprintf("%d of %d, %d needed", q.GetHave(), q.GetTotal(), q.GetNeeded())),
 		row("Survives", losses(q)), row("Not survived", notSurvived(q)), row("Witness", witnessText(q.GetWitness())),
-		row("Leader", q.GetLeader()))
+		row("Leader", q.GetLeader()),
+	}
+	if wait := q.GetFailoverWait(); wait != "" {
+		rows = append(rows, row("Failover", wait))
+	}
+	printPairs(a.out, rows...)
 	if len(q.GetVotes()) > 0 {
 		a.printf("\n")
 		a.grid(voteTable(q.GetVotes()))

@@ -98,6 +98,7 @@ func (f *fake) Status(context.Context, *connect.Request[apipb.StatusRequest]) (*
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	q := proto.CloneOf(quorumNow)
+	q.FailoverWait = f.failoverWait
 	if f.stale {
 		q.State = "lost"
 		q.Have = 1

@@ -115,6 +115,9 @@ func (a *app) printStatus(s *apipb.StatusResponse) {
 	a.printf("\n")
 	a.printVerdict(s)
 	a.printf("\nQuorum  %s\n", quorumLine(s.Quorum))
+	if wait := s.Quorum.GetFailoverWait(); wait != "" {
+		a.printf("        %s\n", clean(wait))
+	}
 	a.printf("Timings %s\n", clean(sensitivity(s.Profile)))
 	if s.Update != nil {
 		a.printf("Update  %s\n", updateText(s.Update))

@@ -272,4 +272,9 @@ var (
 	QuorumLostWithout      = phrase("quorum-lost-without",
 		"lost if {nodes:node} were lost at the same time: no VM would start until nodes are back, or until `{action}`",
 		"quorum force")
+	FailoverWaitsForLock = phrase("failover-waits-for-lock",
+		"if {node} fails, a failover waits for about {seconds} s, until the file server breaks that node's lock on the witness")
+	FailoverWaitsForUnknownLease = phrase("failover-waits-for-unknown-lease",
+		"if {node} fails, a failover waits until the file server breaks that node's lock on the witness; "+
+			"the server's lease time is not known, and is 90 s by default on Linux")
 )

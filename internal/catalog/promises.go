@@ -2,19 +2,20 @@ package catalog
 
 // The promises, which the verdict of `clusterctl status` is about.
 var (
-	PromiseQuorum        = phrase("promise-quorum", "the cluster has quorum, and keeps it if one node fails")
-	PromiseNodes         = phrase("promise-nodes", "each node is in service, and the cluster acts by itself")
-	PromiseVMs           = phrase("promise-vms", "each VM and service that should run does, and each VM that is off could start")
-	PromiseFailover      = phrase("promise-failover", "each VM and service that runs could start on another node")
-	PromiseStorage       = phrase("promise-storage", "each node reaches each volume, on all paths")
-	PromiseNetworks      = phrase("promise-networks", "the nodes reach each other on all networks, and each node has each VM network")
-	PromiseBackups       = phrase("promise-backups", "each VM with a schedule has a recent restore point, in a target that all nodes reach")
-	PromiseReplicas      = phrase("promise-replicas", "each replica is recent, and its site could start it")
-	PromiseNotifications = phrase("promise-notifications", "each notification target has accepted its last message")
-	PromiseCertificates  = phrase("promise-certificates", "no certificate is about to expire")
-	PromiseSpace         = phrase("promise-space", "no volume, backup target or system disk is nearly full")
-	PromiseTime          = phrase("promise-time", "the clocks of the nodes agree, and no node has lost its time source")
-	PromiseRecord        = phrase("promise-record", "each node records load and changes, and the syslog server takes the changes")
+	PromiseQuorum          = phrase("promise-quorum", "the cluster has quorum, and keeps it if one node fails")
+	PromiseQuorumAfterWait = phrase("promise-quorum-after-wait", "the cluster has quorum, and keeps or regains it if one node fails: {wait}")
+	PromiseNodes           = phrase("promise-nodes", "each node is in service, and the cluster acts by itself")
+	PromiseVMs             = phrase("promise-vms", "each VM and service that should run does, and each VM that is off could start")
+	PromiseFailover        = phrase("promise-failover", "each VM and service that runs could start on another node")
+	PromiseStorage         = phrase("promise-storage", "each node reaches each volume, on all paths")
+	PromiseNetworks        = phrase("promise-networks", "the nodes reach each other on all networks, and each node has each VM network")
+	PromiseBackups         = phrase("promise-backups", "each VM with a schedule has a recent restore point, in a target that all nodes reach")
+	PromiseReplicas        = phrase("promise-replicas", "each replica is recent, and its site could start it")
+	PromiseNotifications   = phrase("promise-notifications", "each notification target has accepted its last message")
+	PromiseCertificates    = phrase("promise-certificates", "no certificate is about to expire")
+	PromiseSpace           = phrase("promise-space", "no volume, backup target or system disk is nearly full")
+	PromiseTime            = phrase("promise-time", "the clocks of the nodes agree, and no node has lost its time source")
+	PromiseRecord          = phrase("promise-record", "each node records load and changes, and the syslog server takes the changes")
 )
 
 // The problems that checks find. Their values are the subject, the reason and, for VMs, the first of them.

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"time"
 
 	"quorate/disk"
 	"quorate/disk/journal"
+	"quorate/internal/mounttable"
 	"quorate/internal/mutant"
 	"quorate/quorum"
 )
@@ -65,6 +67,16 @@ func NewFolder(dir, clusterID, unique string) string {
 }
 
 func (s *Share) head() string { return filepath.Join(s.folder, headName) }
+
+// LeaseTime returns for how long the file server keeps the lock of a silent host, or 0 if this node does not know that. It may block
+// while the server does not respond.
+func (s *Share) LeaseTime() time.Duration {
+	folder, err := filepath.EvalSymlinks(s.folder)
+	if err != nil {
+		return 0
+	}
+	return mounttable.NFSLeaseTime(folder)
+}
 
 // Format creates the directory, which must not exist yet.
 func (s *Share) Format(ctx context.Context, incarnation uint64) error {

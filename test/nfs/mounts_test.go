@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -47,6 +48,11 @@ func mounts(t *testing.T, c *client) {
 	must(t, os.MkdirAll(bound, 0o755))
 	must(t, unix.Mount(deep, bound, "", unix.MS_BIND, ""))
 	refused(t, "bound", bound, "")
+	for _, dir := range []string{filepath.Join(c.dir, "4.0"), deep, bound} {
+		if got := witness.NewShare(witness.ShareOptions{Folder: dir}).LeaseTime(); got != leaseSeconds*time.Second {
+			t.Errorf("the lease time of %s = %v, want the server's %d s", dir, got, leaseSeconds)
+		}
+	}
 	must(t, os.Symlink(filepath.Join(c.dir, "3"), filepath.Join(good, "link")))
 	refused(t, "a link to another mount", filepath.Join(good, "link"), "version 3 has no leases")
 

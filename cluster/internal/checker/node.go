@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/evidence"
@@ -63,6 +64,7 @@ func (c *checker) nodeFindings(s *pb.State) *pb.NodeFindings {
 		found.Certificates = append(found.Certificates, &pb.CertificateCheck{Path: pair[0], UntilMs: got.value, Fault: got.fault.String()})
 		complete = complete && known
 	}
+	found.WitnessLeaseSeconds = c.witnessLeaseSeconds(s)
 	found.Ups = c.UPS()
 	found.Hardware = c.hardwareFindings()
 	found.SettingsFault = c.SettingsFault()
@@ -75,6 +77,20 @@ func (c *checker) nodeFindings(s *pb.State) *pb.NodeFindings {
 		return nil
 	}
 	return found
+}
+
+// witnessLeaseSeconds returns the lease time of the file server of a witness on a share, or 0 if it is not known. That is not a fault:
+// the status then names the default.
+func (c *checker) witnessLeaseSeconds(s *pb.State) uint32 {
+	folder := s.GetQuorum().GetWitnessShare()
+	if folder == "" || cluster.FormatOf(s) < cluster.OutageFormat {
+		return 0
+	}
+	run := func(context.Context) (time.Duration, message.Text) {
+		return c.m.Server.Share(folder, c.m.ID.ClusterID).LeaseTime(), message.Text{}
+	}
+	got, _ := latest(c.probes, check[time.Duration]{key: "witness lease " + folder, every: localEvery, run: run})
+	return uint32(got.value / time.Second)
 }
 
 // hasCPUModel reports whether this node's QEMU knows a CPU model. A VM starts without the features that the node lacks.

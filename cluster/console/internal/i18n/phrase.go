@@ -63,7 +63,7 @@ func ErrorText(lang string, err error) string {
 // Sentence capitalizes text, unless it begins with a name in Latin letters, and ends it with a full stop.
 func Sentence(text string) string {
 	for _, word := range []string{
-		"the ", "there ", "this ", "it ", "its ", "one ", "all ", "no ", "your ", "you ", "type ", "too ", "network ", "node ",
+		"the ", "there ", "this ", "it ", "its ", "one ", "all ", "no ", "your ", "you ", "type ", "too ", "network ", "node ", "if ",
 	} {
 		if strings.HasPrefix(text, word) {
 			text = strings.ToUpper(text[:1]) + text[1:]

@@ -11,6 +11,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/console/internal/i18n"
 )
 
 // SignOf returns the status icon for a state, or "" for a normal state.
@@ -147,6 +148,12 @@ func (p Page) WordsOf(g *apipb.GroupInfo) []string {
 	return words
 }
 
+// FailoverWait says how long a failover would wait for a witness on a share. Call it only if the status has such a wait.
+func (p Page) FailoverWait() string {
+	q := p.Status.Quorum
+	return i18n.Sentence(p.ReportedText(q.CodedFailoverWait.Text(q.FailoverWait)))
+}
+
 // Margin describes how many more failures the quorum survives.
 func (p Page) Margin() string {
 	q := p.Status.Quorum
@@ -155,6 +162,8 @@ func (p Page) Margin() string {
 		return p.T("This node has not reached a leader yet.")
 	case p.Status.Stale || q.GetHave() < q.GetNeeded():
 		return p.T("There is no quorum.")
+	case q.GetSurvives() > 0 && q.FailoverWait != "":
+		return p.T("The cluster can lose any %d of them.", q.Survives) + " " + p.FailoverWait()
 	case q.GetSurvives() > 0:
 		return p.T("The cluster can lose any %d of them.", q.Survives)
 	case len(q.GetNotSurvived()) > 0:

@@ -73,7 +73,11 @@ func spareNode(p *ui.Page) (answers []ui.PanelCell) {
 		}
 		switch p.Status.Promises[at].State {
 		case "holds":
-			answers = append(answers, ui.PanelCell{Sign: "well", Text: question.yes.In(p.Lang)})
+			answer := ui.PanelCell{Sign: "well", Text: question.yes.In(p.Lang)}
+			if question.promise == "quorum" && p.Status.Quorum.GetFailoverWait() != "" {
+				answer = ui.PanelCell{Sign: "risk", Text: p.FailoverWait()}
+			}
+			answers = append(answers, answer)
 		case "broken", "acknowledged":
 			answers = append(answers, ui.PanelCell{Sign: "risk", Text: question.no.In(p.Lang)})
 		case "unconfirmed":
