@@ -194,7 +194,7 @@ sim-mutants: deps ## inject one bug at a time into the product: the simulator mu
 	$(VERBOSE_TEST) -tags=mutants ./cluster/api -run=TestMutantsAreCaught
 
 # The decision logic is pure, and is covered by its own tests and by the simulator's fixed seeds.
-PURE  := ./cluster ./quorum ./migration ./csv ./csv/volume ./resources
+PURE  := ./cluster ./cluster/fence/storagelease ./quorum ./migration ./csv ./csv/volume ./resources
 empty :=
 space := $(empty) $(empty)
 comma := ,

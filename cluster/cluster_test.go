@@ -270,7 +270,9 @@ func randomCommand(r *rand.Rand) *pb.Command {
 			{Kind: &pb.Command_DisarmLeft{DisarmLeft: &pb.DisarmLeft{Id: n(), LeftMs: 5}}},
 			{Kind: &pb.Command_Arm{Arm: &pb.Arm{Id: n()}}},
 			{Kind: &pb.Command_NodeHeld{NodeHeld: &pb.NodeHeld{Node: n(), Epoch: n(), Reason: "x"}}},
-		}[r.IntN(4)]
+			{Kind: &pb.Command_NodeSilence{NodeSilence: &pb.NodeSilence{Node: n(), Epoch: n(), Cause: pb.SilenceCause(n()), LeftMs: int64(n())}}},
+			{Kind: &pb.Command_NodeSilence{NodeSilence: &pb.NodeSilence{Node: n(), Epoch: n(), LeaseOver: n()}}},
+		}[r.IntN(6)]
 	case 19:
 		return randomPolicyCommand(r, n)
 	case 14:

@@ -75,6 +75,7 @@ type play struct {
 	guests  map[string]*LocalGuest // by VM: the health observations of its guest
 	dying   map[string]bool        // VMs whose killed process waits for its disk
 	shut    map[string]bool        // VMs whose guest has shut down; true if the VM then stays off
+	outage  playedOutage
 }
 
 func newPlay(t *testing.T) *play {
@@ -82,6 +83,7 @@ func newPlay(t *testing.T) *play {
 		db: &db{t: t}, began: time.Date(2026, 11, 2, 12, 0, 0, 0, time.UTC), running: map[string]uint64{}, fails: map[string]bool{},
 		off: map[uint64]time.Time{}, busy: map[string]int64{}, stalled: map[uint64]int64{}, let: map[uint64]uint64{}, luns: newPlayedLUNs(),
 		roles: map[string]*playedRole{}, guests: map[string]*LocalGuest{}, dying: map[string]bool{}, shut: map[string]bool{},
+		outage: playedOutage{beats: map[uint64]Heartbeat{}},
 	}
 }
 
@@ -124,7 +126,7 @@ func (p *play) line(line string) {
 		p.set, p.event = true, p.State().NextEvent
 	}
 	p.says("> %s", line)
-	if p.happens(word) || p.prints(word) || p.networkLine(word) {
+	if p.happens(word) || p.prints(word) || p.networkLine(word) || p.outageLine(word) {
 		return
 	}
 	if res := p.do(p.command(word)); res.Code != pb.Code_CODE_OK {
@@ -202,7 +204,8 @@ func (p *play) prints(word []string) bool {
 
 // cut cuts a node's power.
 func (p *play) cut(id uint64) {
-	p.off[id] = p.now
+	p.silence(id)
+	delete(p.outage.beats, id)
 	for name, at := range p.running {
 		if at == id {
 			delete(p.running, name)
@@ -426,6 +429,9 @@ func (p *play) load() map[uint64]NodeLoad {
 		}
 	}
 	for name, at := range p.running {
+		if _, silent := p.off[at]; silent {
+			continue
+		}
 		g, l := p.State().Groups[name], out[at]
 		use := resources.Load{CPUMilli: int64(g.Cpus) * p.busy[name] * 10}
 		l.Machines[name], l.Used = use, l.Used.Plus(use)
@@ -676,7 +682,7 @@ func (p *play) pass(d time.Duration) {
 func (p *play) lead() {
 	in := Input{
 		Now: p.now, WallMS: p.now.UnixMilli(), State: p.State(), Holdings: p.Holdings(), Term: 7, LeaderSince: p.began.Add(-time.Hour),
-		Heard: map[uint64]Heard{}, CaughtUp: map[uint64]bool{}, Changing: true, Load: p.load(),
+		Heard: map[uint64]Heard{}, CaughtUp: map[uint64]bool{}, Changing: true, Load: p.load(), Survey: p.survey(),
 	}
 	for _, n := range p.State().Nodes {
 		in.Changing = in.Changing && !n.Leaving // a leaving node no longer has a vote

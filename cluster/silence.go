@@ -97,7 +97,7 @@ func (d *Database) nodeSilence(c *pb.Command, k *pb.NodeSilence) *pb.Result {
 		}
 		return ok()
 	}
-	was := n.Silence.GetCause()
+	same := n.Silence.GetCause() == k.Cause && (n.Silence.GetUntilMs() == 0) == (k.LeftMs == 0)
 	if n.Silence == nil {
 		n.Silence = &pb.Silence{Id: max(c.Id, 1), SinceMs: c.AtMs}
 		d.cancelVolumeMoves(c, n.Id)
@@ -108,7 +108,7 @@ func (d *Database) nodeSilence(c *pb.Command, k *pb.NodeSilence) *pb.Result {
 		n.Silence.UntilMs = c.AtMs + k.LeftMs
 	}
 	switch why, next := SilenceReason(k.Cause), SilenceOutlook(d.s, n, c.AtMs); {
-	case was == k.Cause:
+	case same:
 	case IsIsolated(n):
 		d.event(c, n.Name, catalog.NodeIsolated.With(n.Name, why, next))
 	default:

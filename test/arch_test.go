@@ -53,6 +53,9 @@ var pure = map[string][]string{
 	"migration":  {"quorate/internal/shell"},
 	"csv":        nil,
 	"csv/volume": {"quorate/csv", "quorate/disk"},
+
+	"cluster/fence/storagelease": {"quorate/cluster/fence", "quorate/disk"},
+
 	"cluster": {
 		"quorate/quorum", "quorate/resources", "quorate/migration", "quorate/csv", "quorate/disk", "quorate/cluster/clusterpb",
 		"quorate/internal/shell", "quorate/internal/quantity", "quorate/protection/schedule", "google.golang.org/protobuf/",

@@ -111,7 +111,7 @@ type keptLUN struct {
 
 func openKeptLUN(_ context.Context, l *keeperpb.Lun, _ string) (disk.LUN, error) {
 	const size = 256 << 20
-	path := strings.TrimPrefix(l.Url, "file://")
+	_, path, _ := strings.Cut(l.Url, "://")
 	d, err := file.Open(path, size)
 	if err != nil {
 		return nil, err

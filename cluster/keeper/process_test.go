@@ -212,13 +212,19 @@ func withVM(t *testing.T, storageLeases bool) (p *daemon, file string, vm *exec.
 	t.Helper()
 	p = newDaemon(t)
 	p.r.leader.lease.Store(3000)
-	p.r.storageLeases = storageLeases
+	if p.r.storageLeases = storageLeases; storageLeases {
+		// Only with its own initiator does a noded without a lease know that the writes of the previous one have ended.
+		p.r.url = strings.Replace(p.r.url, "file://", "iscsi://", 1)
+	}
 	p.start()
 	p.configure(p.r, 1)
 	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.format(p.testNode)
 	file = filepath.Join(p.attach(1), "x")
-	must(t, os.WriteFile(file, []byte("survives"), 0o600))
+	f, err := os.Create(file)
+	must(t, err)
+	_, err = f.WriteString("survives")
+	must(t, errors.Join(err, f.Sync(), f.Close()))
 	return p, file, p.machine()
 }
 

@@ -4,7 +4,7 @@ package catalog
 var (
 	NodeIsolated = event("node-isolated", warning, "{node} is isolated, and its VMs keep running: {reason}. {outlook}")
 	NodeSilent   = event("node-silent", warning, "{node} is silent, and is not declared dead yet: {reason}. {outlook}")
-	NodeBack     = event("node-back", info, "{node} responds again, and keeps its VMs")
+	NodeBack     = event("node-back", info, "{node} responds again, and was not fenced")
 )
 
 // Why the leader waits for a silent node, and what happens next.
