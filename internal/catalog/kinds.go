@@ -34,7 +34,8 @@ var kinds = map[Scope][]string{
 		"task-cancelled", "task-failed", "trash-restored",
 	},
 	OfNode: {
-		"fence-agent", "fence-agent-failed", "fence-moved", "network-path-lost", "network-path-restored", "node-added", "node-back", "node-classes",
+		"fence-agent", "fence-agent-failed", "fence-moved", "network-path-lost", "network-path-restored", "node-added", "node-back",
+		"node-classes", "node-cut-off", "node-held-vms", "node-reconnected",
 		"node-disk-failed", "node-disk-restored", "node-down", "node-drain", "node-drain-goes-on", "node-drain-waits", "node-drained",
 		"node-fenced", "node-held", "node-isolated", "node-kvm-lost", "node-kvm-restored", "node-leaving", "node-monitored",
 		"node-not-quarantined", "node-silent",

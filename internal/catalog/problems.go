@@ -83,12 +83,12 @@ var (
 		"Wait a few seconds, or use another node.")
 	QuorumLost = problem("quorum-lost", "quorum", severe,
 		"there is no quorum: {votes} of {total} votes, and {needed} are needed",
-		"Nothing can be changed, and VMs stop within seconds. The following may be stale.",
+		"Nothing can be changed, and services stop. VMs run while their node reaches its volumes, or are held. The following may be stale.",
 		"Start the missing nodes, or the SAN with the witness. If they are permanently lost: {action}",
 		"quorum force")
 	QuorumAtRisk = problem("quorum-at-risk", "quorum", warning,
 		"one more loss ends the quorum: {votes} of {total} votes",
-		"All VMs would then stop.",
+		"Services would then stop, and no VM could be started, migrated or failed over.",
 		"Bring back the missing voters: {action}",
 		"quorum show")
 	WitnessOffline = problem("witness-offline", "witness", warning,

@@ -12,7 +12,7 @@ var (
 		"node drain {node:sh}")
 	PowerNeedsNodeUp = phrase("power-needs-node-up", "{node} is not up, so it cannot be told to restart or to switch off")
 	PowerEndsQuorum  = refusalOf("without-quorum", "power-ends-quorum",
-		"without {node} the cluster has no quorum, and all VMs stop: bring the missing votes back first, or use --without-quorum")
+		"without {node} the cluster has no quorum, so nothing fails over: bring the missing votes back first, or use --without-quorum")
 	PowerOnRunningNode   = phrase("power-on-running-node", "{node} is already on")
 	ProxyURLWithPassword = refusalOf("proxy", "proxy-url-with-password",
 		"the address of the proxy contains a password: give that with --proxy-password-file")

@@ -55,7 +55,7 @@ var (
 	CommandExitStatus    = phrase("command-exit-status", "the command ended with exit status {exit}{reason}")
 	ResumedBeforeCommand = phrase("resumed-before-command", "{node} was resumed before the command ran there")
 	UpdateNeedsWitness   = phrase("update-needs-witness",
-		"without {node} the cluster would have no majority, and would stop: give it a witness (`{action}`)",
+		"without {node} the cluster would have no majority, and its services would stop: give it a witness (`{action}`)",
 		"quorum set")
 	UpdateLacksVoter = phrase("update-lacks-voter",
 		"a voter is missing, and without {node} the cluster would have no majority")

@@ -18568,7 +18568,10 @@ func (x *NodeVerdict) GetCodedWhy() *messagepb.Message {
 
 type PlanRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Lost          []string               `protobuf:"bytes,1,rep,name=lost,proto3" json:"lost,omitempty"`
+	Lost          []string               `protobuf:"bytes,1,rep,name=lost,proto3" json:"lost,omitempty"`            // nodes
+	Networks      []string               `protobuf:"bytes,7300,rep,name=networks,proto3" json:"networks,omitempty"` // instead of nodes: these networks fail
+	AllNetworks   bool                   `protobuf:"varint,7301,opt,name=all_networks,json=allNetworks,proto3" json:"all_networks,omitempty"`
+	OutageMs      int64                  `protobuf:"varint,7302,opt,name=outage_ms,json=outageMs,proto3" json:"outage_ms,omitempty"` // how long the networks fail; 0: five minutes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18610,6 +18613,27 @@ func (x *PlanRequest) GetLost() []string {
 	return nil
 }
 
+func (x *PlanRequest) GetNetworks() []string {
+	if x != nil {
+		return x.Networks
+	}
+	return nil
+}
+
+func (x *PlanRequest) GetAllNetworks() bool {
+	if x != nil {
+		return x.AllNetworks
+	}
+	return false
+}
+
+func (x *PlanRequest) GetOutageMs() int64 {
+	if x != nil {
+		return x.OutageMs
+	}
+	return 0
+}
+
 type PlanResponse struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Items             []*PlanItem            `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
@@ -18617,6 +18641,8 @@ type PlanResponse struct {
 	CodedQuorum       *messagepb.Message     `protobuf:"bytes,3002,opt,name=coded_quorum,json=codedQuorum,proto3" json:"coded_quorum,omitempty"`
 	FailoverWait      string                 `protobuf:"bytes,7200,opt,name=failover_wait,json=failoverWait,proto3" json:"failover_wait,omitempty"` // how long the failover would wait for a witness on a share; empty if it would not
 	CodedFailoverWait *messagepb.Message     `protobuf:"bytes,7201,opt,name=coded_failover_wait,json=codedFailoverWait,proto3" json:"coded_failover_wait,omitempty"`
+	Notes             []string               `protobuf:"bytes,7300,rep,name=notes,proto3" json:"notes,omitempty"` // for an outage of networks: its effect on the nodes, and what the plan assumes
+	CodedNotes        []*messagepb.Message   `protobuf:"bytes,7301,rep,name=coded_notes,json=codedNotes,proto3" json:"coded_notes,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -18686,6 +18712,20 @@ func (x *PlanResponse) GetCodedFailoverWait() *messagepb.Message {
 	return nil
 }
 
+func (x *PlanResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+func (x *PlanResponse) GetCodedNotes() []*messagepb.Message {
+	if x != nil {
+		return x.CodedNotes
+	}
+	return nil
+}
+
 type PlanItem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -18694,7 +18734,8 @@ type PlanItem struct {
 	To            string                 `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"` // empty: no node can take the group or volume
 	Why           string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	CodedWhy      *messagepb.Message     `protobuf:"bytes,3005,opt,name=coded_why,json=codedWhy,proto3" json:"coded_why,omitempty"`
-	Off           bool                   `protobuf:"varint,6,opt,name=off,proto3" json:"off,omitempty"` // the group does not start on the new node
+	Off           bool                   `protobuf:"varint,6,opt,name=off,proto3" json:"off,omitempty"`           // the group does not start on the new node
+	Outcome       string                 `protobuf:"bytes,7300,opt,name=outcome,proto3" json:"outcome,omitempty"` // for an outage of networks: runs, stalls, held, restarts, moves, interrupted, stops
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18776,6 +18817,13 @@ func (x *PlanItem) GetOff() bool {
 		return x.Off
 	}
 	return false
+}
+
+func (x *PlanItem) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
 }
 
 // VirtualNetworkInfo is a network that the NICs of VMs connect to.
@@ -24184,7 +24232,7 @@ func (x *Witness) GetShare() string {
 type NodeInfo struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Name               string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	State              string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // up, draining, drained, quarantined, down, fencing, unmonitored, joining, silent
+	State              string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // up, draining, drained, quarantined, down, fencing, unmonitored, joining, silent, isolated, held
 	Vote               bool                   `protobuf:"varint,3,opt,name=vote,proto3" json:"vote,omitempty"`
 	Address            string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
 	Coordinates        []string               `protobuf:"bytes,5,rep,name=coordinates,proto3" json:"coordinates,omitempty"`
@@ -24218,6 +24266,7 @@ type NodeInfo struct {
 	CpusGiven          uint64                 `protobuf:"varint,2003,opt,name=cpus_given,json=cpusGiven,proto3" json:"cpus_given,omitempty"`
 	Image              *SystemImage           `protobuf:"bytes,2400,opt,name=image,proto3" json:"image,omitempty"`                                      // unset: the server was not installed from the ISO
 	PreviousImage      *SystemImage           `protobuf:"bytes,2401,opt,name=previous_image,json=previousImage,proto3" json:"previous_image,omitempty"` // unset: it has no way back
+	Wait               *NodeWait              `protobuf:"bytes,7300,opt,name=wait,proto3" json:"wait,omitempty"`                                        // unset: the leader is not waiting for the node
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -24497,6 +24546,75 @@ func (x *NodeInfo) GetPreviousImage() *SystemImage {
 	return nil
 }
 
+func (x *NodeInfo) GetWait() *NodeWait {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
+}
+
+// NodeWait describes the leader's wait for a silent or isolated node. Its times are by the leader's clock.
+type NodeWait struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// isolated, no-carrier, blocks-volume, holds, heartbeats-ended, one-adapter, after-outage, storage-unread, no-taker
+	Cause         string `protobuf:"bytes,1,opt,name=cause,proto3" json:"cause,omitempty"`
+	SinceMs       int64  `protobuf:"varint,2,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	UntilMs       int64  `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // when the node is declared dead; 0: no limit, because no node could take over or the cluster is disarmed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeWait) Reset() {
+	*x = NodeWait{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeWait) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeWait) ProtoMessage() {}
+
+func (x *NodeWait) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeWait.ProtoReflect.Descriptor instead.
+func (*NodeWait) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{368}
+}
+
+func (x *NodeWait) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *NodeWait) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *NodeWait) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
 // WatchdogInfo is the device that resets a node when its noded hangs.
 type WatchdogInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -24510,7 +24628,7 @@ type WatchdogInfo struct {
 
 func (x *WatchdogInfo) Reset() {
 	*x = WatchdogInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24522,7 +24640,7 @@ func (x *WatchdogInfo) String() string {
 func (*WatchdogInfo) ProtoMessage() {}
 
 func (x *WatchdogInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24535,7 +24653,7 @@ func (x *WatchdogInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchdogInfo.ProtoReflect.Descriptor instead.
 func (*WatchdogInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{368}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{369}
 }
 
 func (x *WatchdogInfo) GetDevice() string {
@@ -24582,7 +24700,7 @@ type DiskInfo struct {
 
 func (x *DiskInfo) Reset() {
 	*x = DiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24594,7 +24712,7 @@ func (x *DiskInfo) String() string {
 func (*DiskInfo) ProtoMessage() {}
 
 func (x *DiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24607,7 +24725,7 @@ func (x *DiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskInfo.ProtoReflect.Descriptor instead.
 func (*DiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{369}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{370}
 }
 
 func (x *DiskInfo) GetName() string {
@@ -24690,7 +24808,7 @@ type VolumeInfo struct {
 
 func (x *VolumeInfo) Reset() {
 	*x = VolumeInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24702,7 +24820,7 @@ func (x *VolumeInfo) String() string {
 func (*VolumeInfo) ProtoMessage() {}
 
 func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24715,7 +24833,7 @@ func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeInfo.ProtoReflect.Descriptor instead.
 func (*VolumeInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{370}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{371}
 }
 
 func (x *VolumeInfo) GetName() string {
@@ -24845,7 +24963,7 @@ type VolumeUnmapInfo struct {
 
 func (x *VolumeUnmapInfo) Reset() {
 	*x = VolumeUnmapInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24857,7 +24975,7 @@ func (x *VolumeUnmapInfo) String() string {
 func (*VolumeUnmapInfo) ProtoMessage() {}
 
 func (x *VolumeUnmapInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24870,7 +24988,7 @@ func (x *VolumeUnmapInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeUnmapInfo.ProtoReflect.Descriptor instead.
 func (*VolumeUnmapInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{371}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{372}
 }
 
 func (x *VolumeUnmapInfo) GetRate() int64 {
@@ -24932,7 +25050,7 @@ type VolumeOnNode struct {
 
 func (x *VolumeOnNode) Reset() {
 	*x = VolumeOnNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24944,7 +25062,7 @@ func (x *VolumeOnNode) String() string {
 func (*VolumeOnNode) ProtoMessage() {}
 
 func (x *VolumeOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24957,7 +25075,7 @@ func (x *VolumeOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOnNode.ProtoReflect.Descriptor instead.
 func (*VolumeOnNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{372}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{373}
 }
 
 func (x *VolumeOnNode) GetNode() string {
@@ -25028,7 +25146,7 @@ type PauseCount struct {
 
 func (x *PauseCount) Reset() {
 	*x = PauseCount{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25040,7 +25158,7 @@ func (x *PauseCount) String() string {
 func (*PauseCount) ProtoMessage() {}
 
 func (x *PauseCount) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25053,7 +25171,7 @@ func (x *PauseCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCount.ProtoReflect.Descriptor instead.
 func (*PauseCount) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{373}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{374}
 }
 
 func (x *PauseCount) GetUpToMs() int64 {
@@ -25114,7 +25232,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25126,7 +25244,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25139,7 +25257,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{374}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{375}
 }
 
 func (x *GroupInfo) GetName() string {
@@ -25411,7 +25529,7 @@ type WatchInfo struct {
 
 func (x *WatchInfo) Reset() {
 	*x = WatchInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25423,7 +25541,7 @@ func (x *WatchInfo) String() string {
 func (*WatchInfo) ProtoMessage() {}
 
 func (x *WatchInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25436,7 +25554,7 @@ func (x *WatchInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchInfo.ProtoReflect.Descriptor instead.
 func (*WatchInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{375}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{376}
 }
 
 func (x *WatchInfo) GetItems() []*WatchItem {
@@ -25505,7 +25623,7 @@ type WatchItem struct {
 
 func (x *WatchItem) Reset() {
 	*x = WatchItem{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25517,7 +25635,7 @@ func (x *WatchItem) String() string {
 func (*WatchItem) ProtoMessage() {}
 
 func (x *WatchItem) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25530,7 +25648,7 @@ func (x *WatchItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchItem.ProtoReflect.Descriptor instead.
 func (*WatchItem) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{376}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{377}
 }
 
 func (x *WatchItem) GetWhat() string {
@@ -25572,7 +25690,7 @@ type ResourceInfo struct {
 
 func (x *ResourceInfo) Reset() {
 	*x = ResourceInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25584,7 +25702,7 @@ func (x *ResourceInfo) String() string {
 func (*ResourceInfo) ProtoMessage() {}
 
 func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25597,7 +25715,7 @@ func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceInfo.ProtoReflect.Descriptor instead.
 func (*ResourceInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{377}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
 }
 
 func (x *ResourceInfo) GetName() string {
@@ -25722,7 +25840,7 @@ type GroupCreateRequest struct {
 
 func (x *GroupCreateRequest) Reset() {
 	*x = GroupCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25734,7 +25852,7 @@ func (x *GroupCreateRequest) String() string {
 func (*GroupCreateRequest) ProtoMessage() {}
 
 func (x *GroupCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25747,7 +25865,7 @@ func (x *GroupCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCreateRequest.ProtoReflect.Descriptor instead.
 func (*GroupCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{379}
 }
 
 func (x *GroupCreateRequest) GetName() string {
@@ -25773,7 +25891,7 @@ type GroupCreateResponse struct {
 
 func (x *GroupCreateResponse) Reset() {
 	*x = GroupCreateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25785,7 +25903,7 @@ func (x *GroupCreateResponse) String() string {
 func (*GroupCreateResponse) ProtoMessage() {}
 
 func (x *GroupCreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25798,7 +25916,7 @@ func (x *GroupCreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCreateResponse.ProtoReflect.Descriptor instead.
 func (*GroupCreateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{379}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{380}
 }
 
 func (x *GroupCreateResponse) GetGroup() *GroupInfo {
@@ -25818,7 +25936,7 @@ type GroupMoveRequest struct {
 
 func (x *GroupMoveRequest) Reset() {
 	*x = GroupMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25830,7 +25948,7 @@ func (x *GroupMoveRequest) String() string {
 func (*GroupMoveRequest) ProtoMessage() {}
 
 func (x *GroupMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25843,7 +25961,7 @@ func (x *GroupMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMoveRequest.ProtoReflect.Descriptor instead.
 func (*GroupMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{380}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{381}
 }
 
 func (x *GroupMoveRequest) GetName() string {
@@ -25869,7 +25987,7 @@ type GroupMoveResponse struct {
 
 func (x *GroupMoveResponse) Reset() {
 	*x = GroupMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25881,7 +25999,7 @@ func (x *GroupMoveResponse) String() string {
 func (*GroupMoveResponse) ProtoMessage() {}
 
 func (x *GroupMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25894,7 +26012,7 @@ func (x *GroupMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMoveResponse.ProtoReflect.Descriptor instead.
 func (*GroupMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{381}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{382}
 }
 
 func (x *GroupMoveResponse) GetGroup() *GroupInfo {
@@ -25929,7 +26047,7 @@ type ResourceSetRequest struct {
 
 func (x *ResourceSetRequest) Reset() {
 	*x = ResourceSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25941,7 +26059,7 @@ func (x *ResourceSetRequest) String() string {
 func (*ResourceSetRequest) ProtoMessage() {}
 
 func (x *ResourceSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25954,7 +26072,7 @@ func (x *ResourceSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSetRequest.ProtoReflect.Descriptor instead.
 func (*ResourceSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{382}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{383}
 }
 
 func (x *ResourceSetRequest) GetGroup() string {
@@ -26072,7 +26190,7 @@ type Needs struct {
 
 func (x *Needs) Reset() {
 	*x = Needs{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26084,7 +26202,7 @@ func (x *Needs) String() string {
 func (*Needs) ProtoMessage() {}
 
 func (x *Needs) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26097,7 +26215,7 @@ func (x *Needs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Needs.ProtoReflect.Descriptor instead.
 func (*Needs) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{383}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{384}
 }
 
 func (x *Needs) GetAll() []string {
@@ -26118,7 +26236,7 @@ type ResourceSetResponse struct {
 
 func (x *ResourceSetResponse) Reset() {
 	*x = ResourceSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26130,7 +26248,7 @@ func (x *ResourceSetResponse) String() string {
 func (*ResourceSetResponse) ProtoMessage() {}
 
 func (x *ResourceSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26143,7 +26261,7 @@ func (x *ResourceSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSetResponse.ProtoReflect.Descriptor instead.
 func (*ResourceSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{384}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{385}
 }
 
 func (x *ResourceSetResponse) GetGroup() *GroupInfo {
@@ -26177,7 +26295,7 @@ type ResourceRemoveRequest struct {
 
 func (x *ResourceRemoveRequest) Reset() {
 	*x = ResourceRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26189,7 +26307,7 @@ func (x *ResourceRemoveRequest) String() string {
 func (*ResourceRemoveRequest) ProtoMessage() {}
 
 func (x *ResourceRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26202,7 +26320,7 @@ func (x *ResourceRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemoveRequest.ProtoReflect.Descriptor instead.
 func (*ResourceRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{385}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{386}
 }
 
 func (x *ResourceRemoveRequest) GetGroup() string {
@@ -26227,7 +26345,7 @@ type ResourceRemoveResponse struct {
 
 func (x *ResourceRemoveResponse) Reset() {
 	*x = ResourceRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26239,7 +26357,7 @@ func (x *ResourceRemoveResponse) String() string {
 func (*ResourceRemoveResponse) ProtoMessage() {}
 
 func (x *ResourceRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26252,7 +26370,7 @@ func (x *ResourceRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemoveResponse.ProtoReflect.Descriptor instead.
 func (*ResourceRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{386}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{387}
 }
 
 // PolicyInfo is a group's placement policy, and how much of its failover limit is used.
@@ -26275,7 +26393,7 @@ type PolicyInfo struct {
 
 func (x *PolicyInfo) Reset() {
 	*x = PolicyInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26287,7 +26405,7 @@ func (x *PolicyInfo) String() string {
 func (*PolicyInfo) ProtoMessage() {}
 
 func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26300,7 +26418,7 @@ func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyInfo.ProtoReflect.Descriptor instead.
 func (*PolicyInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{387}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{388}
 }
 
 func (x *PolicyInfo) GetPriority() string {
@@ -26393,7 +26511,7 @@ type PlacementSetRequest struct {
 
 func (x *PlacementSetRequest) Reset() {
 	*x = PlacementSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26405,7 +26523,7 @@ func (x *PlacementSetRequest) String() string {
 func (*PlacementSetRequest) ProtoMessage() {}
 
 func (x *PlacementSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26418,7 +26536,7 @@ func (x *PlacementSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementSetRequest.ProtoReflect.Descriptor instead.
 func (*PlacementSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{388}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{389}
 }
 
 func (x *PlacementSetRequest) GetMemoryPercent() uint32 {
@@ -26457,7 +26575,7 @@ type PlacementShowRequest struct {
 
 func (x *PlacementShowRequest) Reset() {
 	*x = PlacementShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26469,7 +26587,7 @@ func (x *PlacementShowRequest) String() string {
 func (*PlacementShowRequest) ProtoMessage() {}
 
 func (x *PlacementShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26482,7 +26600,7 @@ func (x *PlacementShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementShowRequest.ProtoReflect.Descriptor instead.
 func (*PlacementShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{389}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{390}
 }
 
 type PlacementInfo struct {
@@ -26499,7 +26617,7 @@ type PlacementInfo struct {
 
 func (x *PlacementInfo) Reset() {
 	*x = PlacementInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26511,7 +26629,7 @@ func (x *PlacementInfo) String() string {
 func (*PlacementInfo) ProtoMessage() {}
 
 func (x *PlacementInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26524,7 +26642,7 @@ func (x *PlacementInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementInfo.ProtoReflect.Descriptor instead.
 func (*PlacementInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{390}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{391}
 }
 
 func (x *PlacementInfo) GetMemoryPercent() uint32 {
@@ -26584,7 +26702,7 @@ type RoomInfo struct {
 
 func (x *RoomInfo) Reset() {
 	*x = RoomInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26596,7 +26714,7 @@ func (x *RoomInfo) String() string {
 func (*RoomInfo) ProtoMessage() {}
 
 func (x *RoomInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26609,7 +26727,7 @@ func (x *RoomInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomInfo.ProtoReflect.Descriptor instead.
 func (*RoomInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{391}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{392}
 }
 
 func (x *RoomInfo) GetNode() string {
@@ -26675,7 +26793,7 @@ type ShortageInfo struct {
 
 func (x *ShortageInfo) Reset() {
 	*x = ShortageInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26687,7 +26805,7 @@ func (x *ShortageInfo) String() string {
 func (*ShortageInfo) ProtoMessage() {}
 
 func (x *ShortageInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26700,7 +26818,7 @@ func (x *ShortageInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShortageInfo.ProtoReflect.Descriptor instead.
 func (*ShortageInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{392}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{393}
 }
 
 func (x *ShortageInfo) GetLost() []string {
@@ -26754,7 +26872,7 @@ type FailoverListRequest struct {
 
 func (x *FailoverListRequest) Reset() {
 	*x = FailoverListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26766,7 +26884,7 @@ func (x *FailoverListRequest) String() string {
 func (*FailoverListRequest) ProtoMessage() {}
 
 func (x *FailoverListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26779,7 +26897,7 @@ func (x *FailoverListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverListRequest.ProtoReflect.Descriptor instead.
 func (*FailoverListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{393}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{394}
 }
 
 func (x *FailoverListRequest) GetId() uint64 {
@@ -26798,7 +26916,7 @@ type FailoverListResponse struct {
 
 func (x *FailoverListResponse) Reset() {
 	*x = FailoverListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26810,7 +26928,7 @@ func (x *FailoverListResponse) String() string {
 func (*FailoverListResponse) ProtoMessage() {}
 
 func (x *FailoverListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26823,7 +26941,7 @@ func (x *FailoverListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverListResponse.ProtoReflect.Descriptor instead.
 func (*FailoverListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{394}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{395}
 }
 
 func (x *FailoverListResponse) GetFailovers() []*FailoverInfo {
@@ -26855,7 +26973,7 @@ type FailoverInfo struct {
 
 func (x *FailoverInfo) Reset() {
 	*x = FailoverInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26867,7 +26985,7 @@ func (x *FailoverInfo) String() string {
 func (*FailoverInfo) ProtoMessage() {}
 
 func (x *FailoverInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26880,7 +26998,7 @@ func (x *FailoverInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverInfo.ProtoReflect.Descriptor instead.
 func (*FailoverInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{395}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{396}
 }
 
 func (x *FailoverInfo) GetId() uint64 {
@@ -26978,7 +27096,7 @@ type FailoverProofInfo struct {
 
 func (x *FailoverProofInfo) Reset() {
 	*x = FailoverProofInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26990,7 +27108,7 @@ func (x *FailoverProofInfo) String() string {
 func (*FailoverProofInfo) ProtoMessage() {}
 
 func (x *FailoverProofInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27003,7 +27121,7 @@ func (x *FailoverProofInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverProofInfo.ProtoReflect.Descriptor instead.
 func (*FailoverProofInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{396}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{397}
 }
 
 func (x *FailoverProofInfo) GetAtMs() int64 {
@@ -27041,7 +27159,7 @@ type FailoverGroupInfo struct {
 
 func (x *FailoverGroupInfo) Reset() {
 	*x = FailoverGroupInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27053,7 +27171,7 @@ func (x *FailoverGroupInfo) String() string {
 func (*FailoverGroupInfo) ProtoMessage() {}
 
 func (x *FailoverGroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27066,7 +27184,7 @@ func (x *FailoverGroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverGroupInfo.ProtoReflect.Descriptor instead.
 func (*FailoverGroupInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{397}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{398}
 }
 
 func (x *FailoverGroupInfo) GetName() string {
@@ -27124,7 +27242,7 @@ type FailoverPartInfo struct {
 
 func (x *FailoverPartInfo) Reset() {
 	*x = FailoverPartInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27136,7 +27254,7 @@ func (x *FailoverPartInfo) String() string {
 func (*FailoverPartInfo) ProtoMessage() {}
 
 func (x *FailoverPartInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27149,7 +27267,7 @@ func (x *FailoverPartInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverPartInfo.ProtoReflect.Descriptor instead.
 func (*FailoverPartInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{398}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{399}
 }
 
 func (x *FailoverPartInfo) GetPart() string {
@@ -27201,7 +27319,7 @@ type RuleInfo struct {
 
 func (x *RuleInfo) Reset() {
 	*x = RuleInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27213,7 +27331,7 @@ func (x *RuleInfo) String() string {
 func (*RuleInfo) ProtoMessage() {}
 
 func (x *RuleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27226,7 +27344,7 @@ func (x *RuleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleInfo.ProtoReflect.Descriptor instead.
 func (*RuleInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{399}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{400}
 }
 
 func (x *RuleInfo) GetName() string {
@@ -27287,7 +27405,7 @@ type Profile struct {
 
 func (x *Profile) Reset() {
 	*x = Profile{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27299,7 +27417,7 @@ func (x *Profile) String() string {
 func (*Profile) ProtoMessage() {}
 
 func (x *Profile) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27312,7 +27430,7 @@ func (x *Profile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Profile.ProtoReflect.Descriptor instead.
 func (*Profile) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{400}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{401}
 }
 
 func (x *Profile) GetName() string {
@@ -27383,7 +27501,7 @@ type QuorumSetRequest struct {
 
 func (x *QuorumSetRequest) Reset() {
 	*x = QuorumSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27395,7 +27513,7 @@ func (x *QuorumSetRequest) String() string {
 func (*QuorumSetRequest) ProtoMessage() {}
 
 func (x *QuorumSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27408,7 +27526,7 @@ func (x *QuorumSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSetRequest.ProtoReflect.Descriptor instead.
 func (*QuorumSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{401}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{402}
 }
 
 func (x *QuorumSetRequest) GetMode() string {
@@ -27448,7 +27566,7 @@ type QuorumForceRequest struct {
 
 func (x *QuorumForceRequest) Reset() {
 	*x = QuorumForceRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27460,7 +27578,7 @@ func (x *QuorumForceRequest) String() string {
 func (*QuorumForceRequest) ProtoMessage() {}
 
 func (x *QuorumForceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27473,7 +27591,7 @@ func (x *QuorumForceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumForceRequest.ProtoReflect.Descriptor instead.
 func (*QuorumForceRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{402}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{403}
 }
 
 func (x *QuorumForceRequest) GetClusterName() string {
@@ -27494,7 +27612,7 @@ type QuorumForceResponse struct {
 
 func (x *QuorumForceResponse) Reset() {
 	*x = QuorumForceResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27506,7 +27624,7 @@ func (x *QuorumForceResponse) String() string {
 func (*QuorumForceResponse) ProtoMessage() {}
 
 func (x *QuorumForceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27519,7 +27637,7 @@ func (x *QuorumForceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumForceResponse.ProtoReflect.Descriptor instead.
 func (*QuorumForceResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{403}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{404}
 }
 
 func (x *QuorumForceResponse) GetClusterName() string {
@@ -27553,7 +27671,7 @@ type QuorumSetResponse struct {
 
 func (x *QuorumSetResponse) Reset() {
 	*x = QuorumSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27565,7 +27683,7 @@ func (x *QuorumSetResponse) String() string {
 func (*QuorumSetResponse) ProtoMessage() {}
 
 func (x *QuorumSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27578,7 +27696,7 @@ func (x *QuorumSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSetResponse.ProtoReflect.Descriptor instead.
 func (*QuorumSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{404}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{405}
 }
 
 func (x *QuorumSetResponse) GetQuorum() *QuorumInfo {
@@ -27604,7 +27722,7 @@ type DiskAddRequest struct {
 
 func (x *DiskAddRequest) Reset() {
 	*x = DiskAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27616,7 +27734,7 @@ func (x *DiskAddRequest) String() string {
 func (*DiskAddRequest) ProtoMessage() {}
 
 func (x *DiskAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27629,7 +27747,7 @@ func (x *DiskAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAddRequest.ProtoReflect.Descriptor instead.
 func (*DiskAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{405}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{406}
 }
 
 func (x *DiskAddRequest) GetDisk() string {
@@ -27649,7 +27767,7 @@ type DiskAddResponse struct {
 
 func (x *DiskAddResponse) Reset() {
 	*x = DiskAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27661,7 +27779,7 @@ func (x *DiskAddResponse) String() string {
 func (*DiskAddResponse) ProtoMessage() {}
 
 func (x *DiskAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27674,7 +27792,7 @@ func (x *DiskAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAddResponse.ProtoReflect.Descriptor instead.
 func (*DiskAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{406}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{407}
 }
 
 func (x *DiskAddResponse) GetAdded() []*DiskInfo {
@@ -27700,7 +27818,7 @@ type CsvEnableRequest struct {
 
 func (x *CsvEnableRequest) Reset() {
 	*x = CsvEnableRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27712,7 +27830,7 @@ func (x *CsvEnableRequest) String() string {
 func (*CsvEnableRequest) ProtoMessage() {}
 
 func (x *CsvEnableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27725,7 +27843,7 @@ func (x *CsvEnableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnableRequest.ProtoReflect.Descriptor instead.
 func (*CsvEnableRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{407}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{408}
 }
 
 func (x *CsvEnableRequest) GetEnabled() bool {
@@ -27743,7 +27861,7 @@ type CsvEnableResponse struct {
 
 func (x *CsvEnableResponse) Reset() {
 	*x = CsvEnableResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27755,7 +27873,7 @@ func (x *CsvEnableResponse) String() string {
 func (*CsvEnableResponse) ProtoMessage() {}
 
 func (x *CsvEnableResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27768,7 +27886,7 @@ func (x *CsvEnableResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnableResponse.ProtoReflect.Descriptor instead.
 func (*CsvEnableResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{408}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{409}
 }
 
 type CsvAddRequest struct {
@@ -27784,7 +27902,7 @@ type CsvAddRequest struct {
 
 func (x *CsvAddRequest) Reset() {
 	*x = CsvAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27796,7 +27914,7 @@ func (x *CsvAddRequest) String() string {
 func (*CsvAddRequest) ProtoMessage() {}
 
 func (x *CsvAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27809,7 +27927,7 @@ func (x *CsvAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvAddRequest.ProtoReflect.Descriptor instead.
 func (*CsvAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{409}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{410}
 }
 
 func (x *CsvAddRequest) GetDisk() string {
@@ -27856,7 +27974,7 @@ type CsvAddResponse struct {
 
 func (x *CsvAddResponse) Reset() {
 	*x = CsvAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27868,7 +27986,7 @@ func (x *CsvAddResponse) String() string {
 func (*CsvAddResponse) ProtoMessage() {}
 
 func (x *CsvAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27881,7 +27999,7 @@ func (x *CsvAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvAddResponse.ProtoReflect.Descriptor instead.
 func (*CsvAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{410}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{411}
 }
 
 func (x *CsvAddResponse) GetVolume() *VolumeInfo {
@@ -27901,7 +28019,7 @@ type CsvCheckRequest struct {
 
 func (x *CsvCheckRequest) Reset() {
 	*x = CsvCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27913,7 +28031,7 @@ func (x *CsvCheckRequest) String() string {
 func (*CsvCheckRequest) ProtoMessage() {}
 
 func (x *CsvCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27926,7 +28044,7 @@ func (x *CsvCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvCheckRequest.ProtoReflect.Descriptor instead.
 func (*CsvCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{411}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{412}
 }
 
 func (x *CsvCheckRequest) GetVolume() string {
@@ -27956,7 +28074,7 @@ type CsvCheckResponse struct {
 
 func (x *CsvCheckResponse) Reset() {
 	*x = CsvCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27968,7 +28086,7 @@ func (x *CsvCheckResponse) String() string {
 func (*CsvCheckResponse) ProtoMessage() {}
 
 func (x *CsvCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27981,7 +28099,7 @@ func (x *CsvCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvCheckResponse.ProtoReflect.Descriptor instead.
 func (*CsvCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{412}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{413}
 }
 
 func (x *CsvCheckResponse) GetNode() string {
@@ -28029,7 +28147,7 @@ type VolumeFinding struct {
 
 func (x *VolumeFinding) Reset() {
 	*x = VolumeFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28041,7 +28159,7 @@ func (x *VolumeFinding) String() string {
 func (*VolumeFinding) ProtoMessage() {}
 
 func (x *VolumeFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28054,7 +28172,7 @@ func (x *VolumeFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeFinding.ProtoReflect.Descriptor instead.
 func (*VolumeFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{413}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{414}
 }
 
 func (x *VolumeFinding) GetWhat() string {
@@ -28083,7 +28201,7 @@ type CsvMaintenanceRequest struct {
 
 func (x *CsvMaintenanceRequest) Reset() {
 	*x = CsvMaintenanceRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28095,7 +28213,7 @@ func (x *CsvMaintenanceRequest) String() string {
 func (*CsvMaintenanceRequest) ProtoMessage() {}
 
 func (x *CsvMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28108,7 +28226,7 @@ func (x *CsvMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*CsvMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{414}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{415}
 }
 
 func (x *CsvMaintenanceRequest) GetVolume() string {
@@ -28148,7 +28266,7 @@ type CsvMaintenanceResponse struct {
 
 func (x *CsvMaintenanceResponse) Reset() {
 	*x = CsvMaintenanceResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28160,7 +28278,7 @@ func (x *CsvMaintenanceResponse) String() string {
 func (*CsvMaintenanceResponse) ProtoMessage() {}
 
 func (x *CsvMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28173,7 +28291,7 @@ func (x *CsvMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*CsvMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{415}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{416}
 }
 
 func (x *CsvMaintenanceResponse) GetVolume() *VolumeInfo {
@@ -28193,7 +28311,7 @@ type CsvSetRequest struct {
 
 func (x *CsvSetRequest) Reset() {
 	*x = CsvSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28205,7 +28323,7 @@ func (x *CsvSetRequest) String() string {
 func (*CsvSetRequest) ProtoMessage() {}
 
 func (x *CsvSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28218,7 +28336,7 @@ func (x *CsvSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvSetRequest.ProtoReflect.Descriptor instead.
 func (*CsvSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{416}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{417}
 }
 
 func (x *CsvSetRequest) GetVolume() string {
@@ -28244,7 +28362,7 @@ type CsvSetResponse struct {
 
 func (x *CsvSetResponse) Reset() {
 	*x = CsvSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28256,7 +28374,7 @@ func (x *CsvSetResponse) String() string {
 func (*CsvSetResponse) ProtoMessage() {}
 
 func (x *CsvSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28269,7 +28387,7 @@ func (x *CsvSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvSetResponse.ProtoReflect.Descriptor instead.
 func (*CsvSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{417}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{418}
 }
 
 func (x *CsvSetResponse) GetVolume() *VolumeInfo {
@@ -28290,7 +28408,7 @@ type CsvUnmapRequest struct {
 
 func (x *CsvUnmapRequest) Reset() {
 	*x = CsvUnmapRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28302,7 +28420,7 @@ func (x *CsvUnmapRequest) String() string {
 func (*CsvUnmapRequest) ProtoMessage() {}
 
 func (x *CsvUnmapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28315,7 +28433,7 @@ func (x *CsvUnmapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvUnmapRequest.ProtoReflect.Descriptor instead.
 func (*CsvUnmapRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{418}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{419}
 }
 
 func (x *CsvUnmapRequest) GetVolume() string {
@@ -28348,7 +28466,7 @@ type CsvUnmapResponse struct {
 
 func (x *CsvUnmapResponse) Reset() {
 	*x = CsvUnmapResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28360,7 +28478,7 @@ func (x *CsvUnmapResponse) String() string {
 func (*CsvUnmapResponse) ProtoMessage() {}
 
 func (x *CsvUnmapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28373,7 +28491,7 @@ func (x *CsvUnmapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvUnmapResponse.ProtoReflect.Descriptor instead.
 func (*CsvUnmapResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{419}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{420}
 }
 
 func (x *CsvUnmapResponse) GetVolume() *VolumeInfo {
@@ -28393,7 +28511,7 @@ type TestUnmapRequest struct {
 
 func (x *TestUnmapRequest) Reset() {
 	*x = TestUnmapRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28405,7 +28523,7 @@ func (x *TestUnmapRequest) String() string {
 func (*TestUnmapRequest) ProtoMessage() {}
 
 func (x *TestUnmapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28418,7 +28536,7 @@ func (x *TestUnmapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestUnmapRequest.ProtoReflect.Descriptor instead.
 func (*TestUnmapRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{420}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{421}
 }
 
 func (x *TestUnmapRequest) GetVolume() string {
@@ -28447,7 +28565,7 @@ type TestUnmapResponse struct {
 
 func (x *TestUnmapResponse) Reset() {
 	*x = TestUnmapResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28459,7 +28577,7 @@ func (x *TestUnmapResponse) String() string {
 func (*TestUnmapResponse) ProtoMessage() {}
 
 func (x *TestUnmapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28472,7 +28590,7 @@ func (x *TestUnmapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestUnmapResponse.ProtoReflect.Descriptor instead.
 func (*TestUnmapResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{421}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{422}
 }
 
 func (x *TestUnmapResponse) GetUnsupported() string {
@@ -28512,7 +28630,7 @@ type CsvRemoveRequest struct {
 
 func (x *CsvRemoveRequest) Reset() {
 	*x = CsvRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28524,7 +28642,7 @@ func (x *CsvRemoveRequest) String() string {
 func (*CsvRemoveRequest) ProtoMessage() {}
 
 func (x *CsvRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28537,7 +28655,7 @@ func (x *CsvRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvRemoveRequest.ProtoReflect.Descriptor instead.
 func (*CsvRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{422}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{423}
 }
 
 func (x *CsvRemoveRequest) GetVolume() string {
@@ -28557,7 +28675,7 @@ type CsvRemoveResponse struct {
 
 func (x *CsvRemoveResponse) Reset() {
 	*x = CsvRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28569,7 +28687,7 @@ func (x *CsvRemoveResponse) String() string {
 func (*CsvRemoveResponse) ProtoMessage() {}
 
 func (x *CsvRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28582,7 +28700,7 @@ func (x *CsvRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvRemoveResponse.ProtoReflect.Descriptor instead.
 func (*CsvRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{423}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{424}
 }
 
 func (x *CsvRemoveResponse) GetDisk() string {
@@ -28611,7 +28729,7 @@ type AnswerDirectoryRequest struct {
 
 func (x *AnswerDirectoryRequest) Reset() {
 	*x = AnswerDirectoryRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28623,7 +28741,7 @@ func (x *AnswerDirectoryRequest) String() string {
 func (*AnswerDirectoryRequest) ProtoMessage() {}
 
 func (x *AnswerDirectoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28636,7 +28754,7 @@ func (x *AnswerDirectoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerDirectoryRequest.ProtoReflect.Descriptor instead.
 func (*AnswerDirectoryRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{424}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{425}
 }
 
 func (x *AnswerDirectoryRequest) GetPath() string {
@@ -28677,7 +28795,7 @@ type AnswerDirectoryResponse struct {
 
 func (x *AnswerDirectoryResponse) Reset() {
 	*x = AnswerDirectoryResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28689,7 +28807,7 @@ func (x *AnswerDirectoryResponse) String() string {
 func (*AnswerDirectoryResponse) ProtoMessage() {}
 
 func (x *AnswerDirectoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28702,7 +28820,7 @@ func (x *AnswerDirectoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerDirectoryResponse.ProtoReflect.Descriptor instead.
 func (*AnswerDirectoryResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{425}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{426}
 }
 
 func (x *AnswerDirectoryResponse) GetKind() string {
@@ -28729,7 +28847,7 @@ type GrowVolumeRequest struct {
 
 func (x *GrowVolumeRequest) Reset() {
 	*x = GrowVolumeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28741,7 +28859,7 @@ func (x *GrowVolumeRequest) String() string {
 func (*GrowVolumeRequest) ProtoMessage() {}
 
 func (x *GrowVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28754,7 +28872,7 @@ func (x *GrowVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrowVolumeRequest.ProtoReflect.Descriptor instead.
 func (*GrowVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{426}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{427}
 }
 
 func (x *GrowVolumeRequest) GetVolume() string {
@@ -28782,7 +28900,7 @@ type GrowVolumeResponse struct {
 
 func (x *GrowVolumeResponse) Reset() {
 	*x = GrowVolumeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28794,7 +28912,7 @@ func (x *GrowVolumeResponse) String() string {
 func (*GrowVolumeResponse) ProtoMessage() {}
 
 func (x *GrowVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28807,7 +28925,7 @@ func (x *GrowVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrowVolumeResponse.ProtoReflect.Descriptor instead.
 func (*GrowVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{427}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{428}
 }
 
 func (x *GrowVolumeResponse) GetLunSize() int64 {
@@ -28840,7 +28958,7 @@ type CsvTrafficRequest struct {
 
 func (x *CsvTrafficRequest) Reset() {
 	*x = CsvTrafficRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28852,7 +28970,7 @@ func (x *CsvTrafficRequest) String() string {
 func (*CsvTrafficRequest) ProtoMessage() {}
 
 func (x *CsvTrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28865,7 +28983,7 @@ func (x *CsvTrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvTrafficRequest.ProtoReflect.Descriptor instead.
 func (*CsvTrafficRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{428}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{429}
 }
 
 func (x *CsvTrafficRequest) GetLocal() bool {
@@ -28884,7 +29002,7 @@ type CsvTrafficResponse struct {
 
 func (x *CsvTrafficResponse) Reset() {
 	*x = CsvTrafficResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28896,7 +29014,7 @@ func (x *CsvTrafficResponse) String() string {
 func (*CsvTrafficResponse) ProtoMessage() {}
 
 func (x *CsvTrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28909,7 +29027,7 @@ func (x *CsvTrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvTrafficResponse.ProtoReflect.Descriptor instead.
 func (*CsvTrafficResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{429}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{430}
 }
 
 func (x *CsvTrafficResponse) GetTraffic() []*VolumeTraffic {
@@ -28931,7 +29049,7 @@ type VolumeTraffic struct {
 
 func (x *VolumeTraffic) Reset() {
 	*x = VolumeTraffic{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28943,7 +29061,7 @@ func (x *VolumeTraffic) String() string {
 func (*VolumeTraffic) ProtoMessage() {}
 
 func (x *VolumeTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28956,7 +29074,7 @@ func (x *VolumeTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTraffic.ProtoReflect.Descriptor instead.
 func (*VolumeTraffic) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{430}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{431}
 }
 
 func (x *VolumeTraffic) GetVolume() string {
@@ -28996,7 +29114,7 @@ type CsvGrowRequest struct {
 
 func (x *CsvGrowRequest) Reset() {
 	*x = CsvGrowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29008,7 +29126,7 @@ func (x *CsvGrowRequest) String() string {
 func (*CsvGrowRequest) ProtoMessage() {}
 
 func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29021,7 +29139,7 @@ func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowRequest.ProtoReflect.Descriptor instead.
 func (*CsvGrowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{431}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{432}
 }
 
 func (x *CsvGrowRequest) GetVolume() string {
@@ -29043,7 +29161,7 @@ type CsvGrowResponse struct {
 
 func (x *CsvGrowResponse) Reset() {
 	*x = CsvGrowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29055,7 +29173,7 @@ func (x *CsvGrowResponse) String() string {
 func (*CsvGrowResponse) ProtoMessage() {}
 
 func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29068,7 +29186,7 @@ func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowResponse.ProtoReflect.Descriptor instead.
 func (*CsvGrowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{432}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{433}
 }
 
 func (x *CsvGrowResponse) GetVolume() *VolumeInfo {
@@ -29109,7 +29227,7 @@ type CsvMoveRequest struct {
 
 func (x *CsvMoveRequest) Reset() {
 	*x = CsvMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29121,7 +29239,7 @@ func (x *CsvMoveRequest) String() string {
 func (*CsvMoveRequest) ProtoMessage() {}
 
 func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29134,7 +29252,7 @@ func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveRequest.ProtoReflect.Descriptor instead.
 func (*CsvMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{433}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{434}
 }
 
 func (x *CsvMoveRequest) GetVolume() string {
@@ -29160,7 +29278,7 @@ type CsvMoveResponse struct {
 
 func (x *CsvMoveResponse) Reset() {
 	*x = CsvMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29172,7 +29290,7 @@ func (x *CsvMoveResponse) String() string {
 func (*CsvMoveResponse) ProtoMessage() {}
 
 func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29185,7 +29303,7 @@ func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveResponse.ProtoReflect.Descriptor instead.
 func (*CsvMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{434}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{435}
 }
 
 func (x *CsvMoveResponse) GetVolume() *VolumeInfo {
@@ -29214,7 +29332,7 @@ type VmCreateRequest struct {
 
 func (x *VmCreateRequest) Reset() {
 	*x = VmCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29226,7 +29344,7 @@ func (x *VmCreateRequest) String() string {
 func (*VmCreateRequest) ProtoMessage() {}
 
 func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29239,7 +29357,7 @@ func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{435}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{436}
 }
 
 func (x *VmCreateRequest) GetName() string {
@@ -29334,7 +29452,7 @@ type CloudInit struct {
 
 func (x *CloudInit) Reset() {
 	*x = CloudInit{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29346,7 +29464,7 @@ func (x *CloudInit) String() string {
 func (*CloudInit) ProtoMessage() {}
 
 func (x *CloudInit) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29359,7 +29477,7 @@ func (x *CloudInit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudInit.ProtoReflect.Descriptor instead.
 func (*CloudInit) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{436}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{437}
 }
 
 func (x *CloudInit) GetUserData() []byte {
@@ -29429,7 +29547,7 @@ type VmHardware struct {
 
 func (x *VmHardware) Reset() {
 	*x = VmHardware{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29441,7 +29559,7 @@ func (x *VmHardware) String() string {
 func (*VmHardware) ProtoMessage() {}
 
 func (x *VmHardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29454,7 +29572,7 @@ func (x *VmHardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmHardware.ProtoReflect.Descriptor instead.
 func (*VmHardware) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{437}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{438}
 }
 
 func (x *VmHardware) GetOs() string {
@@ -29573,7 +29691,7 @@ type VmCreateResponse struct {
 
 func (x *VmCreateResponse) Reset() {
 	*x = VmCreateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29585,7 +29703,7 @@ func (x *VmCreateResponse) String() string {
 func (*VmCreateResponse) ProtoMessage() {}
 
 func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29598,7 +29716,7 @@ func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{438}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{439}
 }
 
 func (x *VmCreateResponse) GetFolder() string {
@@ -29654,7 +29772,7 @@ type VmImportRequest struct {
 
 func (x *VmImportRequest) Reset() {
 	*x = VmImportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29666,7 +29784,7 @@ func (x *VmImportRequest) String() string {
 func (*VmImportRequest) ProtoMessage() {}
 
 func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29679,7 +29797,7 @@ func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportRequest.ProtoReflect.Descriptor instead.
 func (*VmImportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{439}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{440}
 }
 
 func (x *VmImportRequest) GetName() string {
@@ -29857,7 +29975,7 @@ type ImportNetwork struct {
 
 func (x *ImportNetwork) Reset() {
 	*x = ImportNetwork{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29869,7 +29987,7 @@ func (x *ImportNetwork) String() string {
 func (*ImportNetwork) ProtoMessage() {}
 
 func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29882,7 +30000,7 @@ func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportNetwork.ProtoReflect.Descriptor instead.
 func (*ImportNetwork) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{440}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{441}
 }
 
 func (x *ImportNetwork) GetFrom() string {
@@ -29938,7 +30056,7 @@ type VmImportResponse struct {
 
 func (x *VmImportResponse) Reset() {
 	*x = VmImportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29950,7 +30068,7 @@ func (x *VmImportResponse) String() string {
 func (*VmImportResponse) ProtoMessage() {}
 
 func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29963,7 +30081,7 @@ func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportResponse.ProtoReflect.Descriptor instead.
 func (*VmImportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{441}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{442}
 }
 
 func (x *VmImportResponse) GetName() string {
@@ -30139,7 +30257,7 @@ type ImportedDisk struct {
 
 func (x *ImportedDisk) Reset() {
 	*x = ImportedDisk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30151,7 +30269,7 @@ func (x *ImportedDisk) String() string {
 func (*ImportedDisk) ProtoMessage() {}
 
 func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30164,7 +30282,7 @@ func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedDisk.ProtoReflect.Descriptor instead.
 func (*ImportedDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{442}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{443}
 }
 
 func (x *ImportedDisk) GetFile() string {
@@ -30209,7 +30327,7 @@ type ImportedCard struct {
 
 func (x *ImportedCard) Reset() {
 	*x = ImportedCard{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30221,7 +30339,7 @@ func (x *ImportedCard) String() string {
 func (*ImportedCard) ProtoMessage() {}
 
 func (x *ImportedCard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30234,7 +30352,7 @@ func (x *ImportedCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedCard.ProtoReflect.Descriptor instead.
 func (*ImportedCard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{443}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{444}
 }
 
 func (x *ImportedCard) GetFrom() string {
@@ -30288,7 +30406,7 @@ type VmCreateProgressRequest struct {
 
 func (x *VmCreateProgressRequest) Reset() {
 	*x = VmCreateProgressRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30300,7 +30418,7 @@ func (x *VmCreateProgressRequest) String() string {
 func (*VmCreateProgressRequest) ProtoMessage() {}
 
 func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30313,7 +30431,7 @@ func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{444}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{445}
 }
 
 func (x *VmCreateProgressRequest) GetName() string {
@@ -30333,7 +30451,7 @@ type VmCreateProgressResponse struct {
 
 func (x *VmCreateProgressResponse) Reset() {
 	*x = VmCreateProgressResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30345,7 +30463,7 @@ func (x *VmCreateProgressResponse) String() string {
 func (*VmCreateProgressResponse) ProtoMessage() {}
 
 func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30358,7 +30476,7 @@ func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{445}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{446}
 }
 
 func (x *VmCreateProgressResponse) GetCopied() int64 {
@@ -30387,7 +30505,7 @@ type VmAddRequest struct {
 
 func (x *VmAddRequest) Reset() {
 	*x = VmAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30399,7 +30517,7 @@ func (x *VmAddRequest) String() string {
 func (*VmAddRequest) ProtoMessage() {}
 
 func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30412,7 +30530,7 @@ func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddRequest.ProtoReflect.Descriptor instead.
 func (*VmAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{446}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{447}
 }
 
 func (x *VmAddRequest) GetName() string {
@@ -30452,7 +30570,7 @@ type VmAddResponse struct {
 
 func (x *VmAddResponse) Reset() {
 	*x = VmAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30464,7 +30582,7 @@ func (x *VmAddResponse) String() string {
 func (*VmAddResponse) ProtoMessage() {}
 
 func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30477,7 +30595,7 @@ func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddResponse.ProtoReflect.Descriptor instead.
 func (*VmAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{447}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{448}
 }
 
 func (x *VmAddResponse) GetGroup() *GroupInfo {
@@ -30497,7 +30615,7 @@ type VmRemoveRequest struct {
 
 func (x *VmRemoveRequest) Reset() {
 	*x = VmRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30509,7 +30627,7 @@ func (x *VmRemoveRequest) String() string {
 func (*VmRemoveRequest) ProtoMessage() {}
 
 func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30522,7 +30640,7 @@ func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveRequest.ProtoReflect.Descriptor instead.
 func (*VmRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{448}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{449}
 }
 
 func (x *VmRemoveRequest) GetName() string {
@@ -30547,7 +30665,7 @@ type VmRemoveResponse struct {
 
 func (x *VmRemoveResponse) Reset() {
 	*x = VmRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30559,7 +30677,7 @@ func (x *VmRemoveResponse) String() string {
 func (*VmRemoveResponse) ProtoMessage() {}
 
 func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30572,7 +30690,7 @@ func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveResponse.ProtoReflect.Descriptor instead.
 func (*VmRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{449}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{450}
 }
 
 type VmDeleteRequest struct {
@@ -30586,7 +30704,7 @@ type VmDeleteRequest struct {
 
 func (x *VmDeleteRequest) Reset() {
 	*x = VmDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30598,7 +30716,7 @@ func (x *VmDeleteRequest) String() string {
 func (*VmDeleteRequest) ProtoMessage() {}
 
 func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30611,7 +30729,7 @@ func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteRequest.ProtoReflect.Descriptor instead.
 func (*VmDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{450}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{451}
 }
 
 func (x *VmDeleteRequest) GetName() string {
@@ -30651,7 +30769,7 @@ type VmDeleteResponse struct {
 
 func (x *VmDeleteResponse) Reset() {
 	*x = VmDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30663,7 +30781,7 @@ func (x *VmDeleteResponse) String() string {
 func (*VmDeleteResponse) ProtoMessage() {}
 
 func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30676,7 +30794,7 @@ func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteResponse.ProtoReflect.Descriptor instead.
 func (*VmDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{451}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{452}
 }
 
 func (x *VmDeleteResponse) GetFolder() string {
@@ -30748,7 +30866,7 @@ type VmCloneRequest struct {
 
 func (x *VmCloneRequest) Reset() {
 	*x = VmCloneRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30760,7 +30878,7 @@ func (x *VmCloneRequest) String() string {
 func (*VmCloneRequest) ProtoMessage() {}
 
 func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30773,7 +30891,7 @@ func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneRequest.ProtoReflect.Descriptor instead.
 func (*VmCloneRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{452}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{453}
 }
 
 func (x *VmCloneRequest) GetName() string {
@@ -30821,7 +30939,7 @@ type VmCloneResponse struct {
 
 func (x *VmCloneResponse) Reset() {
 	*x = VmCloneResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30833,7 +30951,7 @@ func (x *VmCloneResponse) String() string {
 func (*VmCloneResponse) ProtoMessage() {}
 
 func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30846,7 +30964,7 @@ func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneResponse.ProtoReflect.Descriptor instead.
 func (*VmCloneResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{453}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{454}
 }
 
 func (x *VmCloneResponse) GetFolder() string {
@@ -30873,7 +30991,7 @@ type VmTemplateRequest struct {
 
 func (x *VmTemplateRequest) Reset() {
 	*x = VmTemplateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30885,7 +31003,7 @@ func (x *VmTemplateRequest) String() string {
 func (*VmTemplateRequest) ProtoMessage() {}
 
 func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30898,7 +31016,7 @@ func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateRequest.ProtoReflect.Descriptor instead.
 func (*VmTemplateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{454}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{455}
 }
 
 func (x *VmTemplateRequest) GetName() string {
@@ -30924,7 +31042,7 @@ type VmTemplateResponse struct {
 
 func (x *VmTemplateResponse) Reset() {
 	*x = VmTemplateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30936,7 +31054,7 @@ func (x *VmTemplateResponse) String() string {
 func (*VmTemplateResponse) ProtoMessage() {}
 
 func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30949,7 +31067,7 @@ func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateResponse.ProtoReflect.Descriptor instead.
 func (*VmTemplateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{455}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{456}
 }
 
 func (x *VmTemplateResponse) GetFolder() string {
@@ -30969,7 +31087,7 @@ type VmRenameRequest struct {
 
 func (x *VmRenameRequest) Reset() {
 	*x = VmRenameRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30981,7 +31099,7 @@ func (x *VmRenameRequest) String() string {
 func (*VmRenameRequest) ProtoMessage() {}
 
 func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30994,7 +31112,7 @@ func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameRequest.ProtoReflect.Descriptor instead.
 func (*VmRenameRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{456}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{457}
 }
 
 func (x *VmRenameRequest) GetName() string {
@@ -31020,7 +31138,7 @@ type VmRenameResponse struct {
 
 func (x *VmRenameResponse) Reset() {
 	*x = VmRenameResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31032,7 +31150,7 @@ func (x *VmRenameResponse) String() string {
 func (*VmRenameResponse) ProtoMessage() {}
 
 func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31045,7 +31163,7 @@ func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameResponse.ProtoReflect.Descriptor instead.
 func (*VmRenameResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{457}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{458}
 }
 
 func (x *VmRenameResponse) GetFolder() string {
@@ -31067,7 +31185,7 @@ type StartPlace struct {
 
 func (x *StartPlace) Reset() {
 	*x = StartPlace{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31079,7 +31197,7 @@ func (x *StartPlace) String() string {
 func (*StartPlace) ProtoMessage() {}
 
 func (x *StartPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31092,7 +31210,7 @@ func (x *StartPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartPlace.ProtoReflect.Descriptor instead.
 func (*StartPlace) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{458}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{459}
 }
 
 func (x *StartPlace) GetNode() string {
@@ -31128,7 +31246,7 @@ type VmStartRequest struct {
 
 func (x *VmStartRequest) Reset() {
 	*x = VmStartRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31140,7 +31258,7 @@ func (x *VmStartRequest) String() string {
 func (*VmStartRequest) ProtoMessage() {}
 
 func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31153,7 +31271,7 @@ func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartRequest.ProtoReflect.Descriptor instead.
 func (*VmStartRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{459}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{460}
 }
 
 func (x *VmStartRequest) GetName() string {
@@ -31198,7 +31316,7 @@ type VmStartResponse struct {
 
 func (x *VmStartResponse) Reset() {
 	*x = VmStartResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31210,7 +31328,7 @@ func (x *VmStartResponse) String() string {
 func (*VmStartResponse) ProtoMessage() {}
 
 func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31223,7 +31341,7 @@ func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartResponse.ProtoReflect.Descriptor instead.
 func (*VmStartResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{460}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{461}
 }
 
 func (x *VmStartResponse) GetGroup() *GroupInfo {
@@ -31279,7 +31397,7 @@ type VmControlRequest struct {
 
 func (x *VmControlRequest) Reset() {
 	*x = VmControlRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31291,7 +31409,7 @@ func (x *VmControlRequest) String() string {
 func (*VmControlRequest) ProtoMessage() {}
 
 func (x *VmControlRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31304,7 +31422,7 @@ func (x *VmControlRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmControlRequest.ProtoReflect.Descriptor instead.
 func (*VmControlRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{461}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{462}
 }
 
 func (x *VmControlRequest) GetName() string {
@@ -31338,7 +31456,7 @@ type VmControlResponse struct {
 
 func (x *VmControlResponse) Reset() {
 	*x = VmControlResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31350,7 +31468,7 @@ func (x *VmControlResponse) String() string {
 func (*VmControlResponse) ProtoMessage() {}
 
 func (x *VmControlResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31363,7 +31481,7 @@ func (x *VmControlResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmControlResponse.ProtoReflect.Descriptor instead.
 func (*VmControlResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{462}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{463}
 }
 
 func (x *VmControlResponse) GetGroup() *GroupInfo {
@@ -31392,7 +31510,7 @@ type GuestDetails struct {
 
 func (x *GuestDetails) Reset() {
 	*x = GuestDetails{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31404,7 +31522,7 @@ func (x *GuestDetails) String() string {
 func (*GuestDetails) ProtoMessage() {}
 
 func (x *GuestDetails) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31417,7 +31535,7 @@ func (x *GuestDetails) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuestDetails.ProtoReflect.Descriptor instead.
 func (*GuestDetails) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{463}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{464}
 }
 
 func (x *GuestDetails) GetHostName() string {
@@ -31456,7 +31574,7 @@ type VmStopRequest struct {
 
 func (x *VmStopRequest) Reset() {
 	*x = VmStopRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31468,7 +31586,7 @@ func (x *VmStopRequest) String() string {
 func (*VmStopRequest) ProtoMessage() {}
 
 func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31481,7 +31599,7 @@ func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopRequest.ProtoReflect.Descriptor instead.
 func (*VmStopRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{464}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{465}
 }
 
 func (x *VmStopRequest) GetName() string {
@@ -31543,7 +31661,7 @@ type VmStopResponse struct {
 
 func (x *VmStopResponse) Reset() {
 	*x = VmStopResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31555,7 +31673,7 @@ func (x *VmStopResponse) String() string {
 func (*VmStopResponse) ProtoMessage() {}
 
 func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31568,7 +31686,7 @@ func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopResponse.ProtoReflect.Descriptor instead.
 func (*VmStopResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{465}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{466}
 }
 
 func (x *VmStopResponse) GetGroup() *GroupInfo {
@@ -31595,7 +31713,7 @@ type VmSaveRequest struct {
 
 func (x *VmSaveRequest) Reset() {
 	*x = VmSaveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31607,7 +31725,7 @@ func (x *VmSaveRequest) String() string {
 func (*VmSaveRequest) ProtoMessage() {}
 
 func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31620,7 +31738,7 @@ func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveRequest.ProtoReflect.Descriptor instead.
 func (*VmSaveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{466}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{467}
 }
 
 func (x *VmSaveRequest) GetName() string {
@@ -31646,7 +31764,7 @@ type VmSaveResponse struct {
 
 func (x *VmSaveResponse) Reset() {
 	*x = VmSaveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31658,7 +31776,7 @@ func (x *VmSaveResponse) String() string {
 func (*VmSaveResponse) ProtoMessage() {}
 
 func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31671,7 +31789,7 @@ func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveResponse.ProtoReflect.Descriptor instead.
 func (*VmSaveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{467}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{468}
 }
 
 func (x *VmSaveResponse) GetGroup() *GroupInfo {
@@ -31700,7 +31818,7 @@ type PeerInfo struct {
 
 func (x *PeerInfo) Reset() {
 	*x = PeerInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31712,7 +31830,7 @@ func (x *PeerInfo) String() string {
 func (*PeerInfo) ProtoMessage() {}
 
 func (x *PeerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31725,7 +31843,7 @@ func (x *PeerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerInfo.ProtoReflect.Descriptor instead.
 func (*PeerInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{468}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{469}
 }
 
 func (x *PeerInfo) GetName() string {
@@ -31808,7 +31926,7 @@ type PeerEnrollRequest struct {
 
 func (x *PeerEnrollRequest) Reset() {
 	*x = PeerEnrollRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31820,7 +31938,7 @@ func (x *PeerEnrollRequest) String() string {
 func (*PeerEnrollRequest) ProtoMessage() {}
 
 func (x *PeerEnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31833,7 +31951,7 @@ func (x *PeerEnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEnrollRequest.ProtoReflect.Descriptor instead.
 func (*PeerEnrollRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{469}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{470}
 }
 
 func (x *PeerEnrollRequest) GetAddresses() []string {
@@ -31860,7 +31978,7 @@ type PeerEnrollResponse struct {
 
 func (x *PeerEnrollResponse) Reset() {
 	*x = PeerEnrollResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31872,7 +31990,7 @@ func (x *PeerEnrollResponse) String() string {
 func (*PeerEnrollResponse) ProtoMessage() {}
 
 func (x *PeerEnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31885,7 +32003,7 @@ func (x *PeerEnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEnrollResponse.ProtoReflect.Descriptor instead.
 func (*PeerEnrollResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{470}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{471}
 }
 
 func (x *PeerEnrollResponse) GetLine() string {
@@ -31913,7 +32031,7 @@ type PeerAddRequest struct {
 
 func (x *PeerAddRequest) Reset() {
 	*x = PeerAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31925,7 +32043,7 @@ func (x *PeerAddRequest) String() string {
 func (*PeerAddRequest) ProtoMessage() {}
 
 func (x *PeerAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31938,7 +32056,7 @@ func (x *PeerAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAddRequest.ProtoReflect.Descriptor instead.
 func (*PeerAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{471}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{472}
 }
 
 func (x *PeerAddRequest) GetLine() string {
@@ -31973,7 +32091,7 @@ type PeerSetRequest struct {
 
 func (x *PeerSetRequest) Reset() {
 	*x = PeerSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31985,7 +32103,7 @@ func (x *PeerSetRequest) String() string {
 func (*PeerSetRequest) ProtoMessage() {}
 
 func (x *PeerSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31998,7 +32116,7 @@ func (x *PeerSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSetRequest.ProtoReflect.Descriptor instead.
 func (*PeerSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{472}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{473}
 }
 
 func (x *PeerSetRequest) GetName() string {
@@ -32031,7 +32149,7 @@ type PeerRequest struct {
 
 func (x *PeerRequest) Reset() {
 	*x = PeerRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32043,7 +32161,7 @@ func (x *PeerRequest) String() string {
 func (*PeerRequest) ProtoMessage() {}
 
 func (x *PeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32056,7 +32174,7 @@ func (x *PeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRequest.ProtoReflect.Descriptor instead.
 func (*PeerRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{473}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{474}
 }
 
 func (x *PeerRequest) GetName() string {
@@ -32087,7 +32205,7 @@ type ReplicaInfo struct {
 
 func (x *ReplicaInfo) Reset() {
 	*x = ReplicaInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32099,7 +32217,7 @@ func (x *ReplicaInfo) String() string {
 func (*ReplicaInfo) ProtoMessage() {}
 
 func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32112,7 +32230,7 @@ func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{474}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{475}
 }
 
 func (x *ReplicaInfo) GetMachine() string {
@@ -32207,7 +32325,7 @@ type ReplicaListRequest struct {
 
 func (x *ReplicaListRequest) Reset() {
 	*x = ReplicaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32219,7 +32337,7 @@ func (x *ReplicaListRequest) String() string {
 func (*ReplicaListRequest) ProtoMessage() {}
 
 func (x *ReplicaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32232,7 +32350,7 @@ func (x *ReplicaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaListRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{475}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{476}
 }
 
 type ReplicaListResponse struct {
@@ -32245,7 +32363,7 @@ type ReplicaListResponse struct {
 
 func (x *ReplicaListResponse) Reset() {
 	*x = ReplicaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32257,7 +32375,7 @@ func (x *ReplicaListResponse) String() string {
 func (*ReplicaListResponse) ProtoMessage() {}
 
 func (x *ReplicaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32270,7 +32388,7 @@ func (x *ReplicaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaListResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{476}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{477}
 }
 
 func (x *ReplicaListResponse) GetReplicas() []*ReplicaInfo {
@@ -32297,7 +32415,7 @@ type ReplicaRequest struct {
 
 func (x *ReplicaRequest) Reset() {
 	*x = ReplicaRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32309,7 +32427,7 @@ func (x *ReplicaRequest) String() string {
 func (*ReplicaRequest) ProtoMessage() {}
 
 func (x *ReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32322,7 +32440,7 @@ func (x *ReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{477}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{478}
 }
 
 func (x *ReplicaRequest) GetMachine() string {
@@ -32351,7 +32469,7 @@ type ReplicaPointInfo struct {
 
 func (x *ReplicaPointInfo) Reset() {
 	*x = ReplicaPointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32363,7 +32481,7 @@ func (x *ReplicaPointInfo) String() string {
 func (*ReplicaPointInfo) ProtoMessage() {}
 
 func (x *ReplicaPointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32376,7 +32494,7 @@ func (x *ReplicaPointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaPointInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaPointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{478}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{479}
 }
 
 func (x *ReplicaPointInfo) GetId() string {
@@ -32416,7 +32534,7 @@ type ReplicaPointsResponse struct {
 
 func (x *ReplicaPointsResponse) Reset() {
 	*x = ReplicaPointsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32428,7 +32546,7 @@ func (x *ReplicaPointsResponse) String() string {
 func (*ReplicaPointsResponse) ProtoMessage() {}
 
 func (x *ReplicaPointsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32441,7 +32559,7 @@ func (x *ReplicaPointsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaPointsResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaPointsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{479}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{480}
 }
 
 func (x *ReplicaPointsResponse) GetPoints() []*ReplicaPointInfo {
@@ -32463,7 +32581,7 @@ type ReplicaEnableRequest struct {
 
 func (x *ReplicaEnableRequest) Reset() {
 	*x = ReplicaEnableRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32475,7 +32593,7 @@ func (x *ReplicaEnableRequest) String() string {
 func (*ReplicaEnableRequest) ProtoMessage() {}
 
 func (x *ReplicaEnableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32488,7 +32606,7 @@ func (x *ReplicaEnableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaEnableRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaEnableRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{480}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{481}
 }
 
 func (x *ReplicaEnableRequest) GetMachine() string {
@@ -32532,7 +32650,7 @@ type ReplicaFailoverRequest struct {
 
 func (x *ReplicaFailoverRequest) Reset() {
 	*x = ReplicaFailoverRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32544,7 +32662,7 @@ func (x *ReplicaFailoverRequest) String() string {
 func (*ReplicaFailoverRequest) ProtoMessage() {}
 
 func (x *ReplicaFailoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32557,7 +32675,7 @@ func (x *ReplicaFailoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaFailoverRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaFailoverRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{481}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{482}
 }
 
 func (x *ReplicaFailoverRequest) GetMachine() string {
@@ -32604,7 +32722,7 @@ type ReplicaFailoverCheckResponse struct {
 
 func (x *ReplicaFailoverCheckResponse) Reset() {
 	*x = ReplicaFailoverCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32616,7 +32734,7 @@ func (x *ReplicaFailoverCheckResponse) String() string {
 func (*ReplicaFailoverCheckResponse) ProtoMessage() {}
 
 func (x *ReplicaFailoverCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32629,7 +32747,7 @@ func (x *ReplicaFailoverCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaFailoverCheckResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaFailoverCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{482}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{483}
 }
 
 func (x *ReplicaFailoverCheckResponse) GetNotes() []*FailoverNote {
@@ -32650,7 +32768,7 @@ type FailoverNote struct {
 
 func (x *FailoverNote) Reset() {
 	*x = FailoverNote{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32662,7 +32780,7 @@ func (x *FailoverNote) String() string {
 func (*FailoverNote) ProtoMessage() {}
 
 func (x *FailoverNote) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32675,7 +32793,7 @@ func (x *FailoverNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverNote.ProtoReflect.Descriptor instead.
 func (*FailoverNote) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{483}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{484}
 }
 
 func (x *FailoverNote) GetText() string {
@@ -32705,7 +32823,7 @@ type ReplicaTestRequest struct {
 
 func (x *ReplicaTestRequest) Reset() {
 	*x = ReplicaTestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32717,7 +32835,7 @@ func (x *ReplicaTestRequest) String() string {
 func (*ReplicaTestRequest) ProtoMessage() {}
 
 func (x *ReplicaTestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32730,7 +32848,7 @@ func (x *ReplicaTestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaTestRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaTestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{484}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{485}
 }
 
 func (x *ReplicaTestRequest) GetMachine() string {
@@ -32785,7 +32903,7 @@ type ReplicaUpdate struct {
 
 func (x *ReplicaUpdate) Reset() {
 	*x = ReplicaUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32797,7 +32915,7 @@ func (x *ReplicaUpdate) String() string {
 func (*ReplicaUpdate) ProtoMessage() {}
 
 func (x *ReplicaUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32810,7 +32928,7 @@ func (x *ReplicaUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaUpdate.ProtoReflect.Descriptor instead.
 func (*ReplicaUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{485}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{486}
 }
 
 func (x *ReplicaUpdate) GetStep() string {
@@ -32888,7 +33006,7 @@ type CheckpointInfo struct {
 
 func (x *CheckpointInfo) Reset() {
 	*x = CheckpointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32900,7 +33018,7 @@ func (x *CheckpointInfo) String() string {
 func (*CheckpointInfo) ProtoMessage() {}
 
 func (x *CheckpointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32913,7 +33031,7 @@ func (x *CheckpointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointInfo.ProtoReflect.Descriptor instead.
 func (*CheckpointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{486}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{487}
 }
 
 func (x *CheckpointInfo) GetId() uint64 {
@@ -32995,7 +33113,7 @@ type CheckpointListRequest struct {
 
 func (x *CheckpointListRequest) Reset() {
 	*x = CheckpointListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33007,7 +33125,7 @@ func (x *CheckpointListRequest) String() string {
 func (*CheckpointListRequest) ProtoMessage() {}
 
 func (x *CheckpointListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33020,7 +33138,7 @@ func (x *CheckpointListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointListRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{487}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{488}
 }
 
 func (x *CheckpointListRequest) GetName() string {
@@ -33045,7 +33163,7 @@ type CheckpointListResponse struct {
 
 func (x *CheckpointListResponse) Reset() {
 	*x = CheckpointListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[489]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33057,7 +33175,7 @@ func (x *CheckpointListResponse) String() string {
 func (*CheckpointListResponse) ProtoMessage() {}
 
 func (x *CheckpointListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[489]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33070,7 +33188,7 @@ func (x *CheckpointListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointListResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{488}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{489}
 }
 
 func (x *CheckpointListResponse) GetName() string {
@@ -33134,7 +33252,7 @@ type CheckpointCreateRequest struct {
 
 func (x *CheckpointCreateRequest) Reset() {
 	*x = CheckpointCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[489]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[490]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33146,7 +33264,7 @@ func (x *CheckpointCreateRequest) String() string {
 func (*CheckpointCreateRequest) ProtoMessage() {}
 
 func (x *CheckpointCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[489]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[490]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33159,7 +33277,7 @@ func (x *CheckpointCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointCreateRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{489}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{490}
 }
 
 func (x *CheckpointCreateRequest) GetName() string {
@@ -33202,7 +33320,7 @@ type CheckpointRevertRequest struct {
 
 func (x *CheckpointRevertRequest) Reset() {
 	*x = CheckpointRevertRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[490]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[491]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33214,7 +33332,7 @@ func (x *CheckpointRevertRequest) String() string {
 func (*CheckpointRevertRequest) ProtoMessage() {}
 
 func (x *CheckpointRevertRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[490]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[491]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33227,7 +33345,7 @@ func (x *CheckpointRevertRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{490}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{491}
 }
 
 func (x *CheckpointRevertRequest) GetName() string {
@@ -33269,7 +33387,7 @@ type CheckpointRevertResponse struct {
 
 func (x *CheckpointRevertResponse) Reset() {
 	*x = CheckpointRevertResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[491]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[492]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33281,7 +33399,7 @@ func (x *CheckpointRevertResponse) String() string {
 func (*CheckpointRevertResponse) ProtoMessage() {}
 
 func (x *CheckpointRevertResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[491]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[492]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33294,7 +33412,7 @@ func (x *CheckpointRevertResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{491}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{492}
 }
 
 func (x *CheckpointRevertResponse) GetCheckpoint() string {
@@ -33329,7 +33447,7 @@ type CheckpointDeleteRequest struct {
 
 func (x *CheckpointDeleteRequest) Reset() {
 	*x = CheckpointDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[492]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[493]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33341,7 +33459,7 @@ func (x *CheckpointDeleteRequest) String() string {
 func (*CheckpointDeleteRequest) ProtoMessage() {}
 
 func (x *CheckpointDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[492]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[493]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33354,7 +33472,7 @@ func (x *CheckpointDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDeleteRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{492}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{493}
 }
 
 func (x *CheckpointDeleteRequest) GetName() string {
@@ -33388,7 +33506,7 @@ type CheckpointDeleteResponse struct {
 
 func (x *CheckpointDeleteResponse) Reset() {
 	*x = CheckpointDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[493]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[494]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33400,7 +33518,7 @@ func (x *CheckpointDeleteResponse) String() string {
 func (*CheckpointDeleteResponse) ProtoMessage() {}
 
 func (x *CheckpointDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[493]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[494]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33413,7 +33531,7 @@ func (x *CheckpointDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDeleteResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{493}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{494}
 }
 
 func (x *CheckpointDeleteResponse) GetDeleted() []string {
@@ -33439,7 +33557,7 @@ type VmDiscardStateRequest struct {
 
 func (x *VmDiscardStateRequest) Reset() {
 	*x = VmDiscardStateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[494]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[495]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33451,7 +33569,7 @@ func (x *VmDiscardStateRequest) String() string {
 func (*VmDiscardStateRequest) ProtoMessage() {}
 
 func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[494]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[495]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33464,7 +33582,7 @@ func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateRequest.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{494}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{495}
 }
 
 func (x *VmDiscardStateRequest) GetName() string {
@@ -33483,7 +33601,7 @@ type VmDiscardStateResponse struct {
 
 func (x *VmDiscardStateResponse) Reset() {
 	*x = VmDiscardStateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[495]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[496]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33495,7 +33613,7 @@ func (x *VmDiscardStateResponse) String() string {
 func (*VmDiscardStateResponse) ProtoMessage() {}
 
 func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[495]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[496]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33508,7 +33626,7 @@ func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateResponse.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{495}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{496}
 }
 
 func (x *VmDiscardStateResponse) GetGroup() *GroupInfo {
@@ -33528,7 +33646,7 @@ type VmMoveRequest struct {
 
 func (x *VmMoveRequest) Reset() {
 	*x = VmMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[496]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[497]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33540,7 +33658,7 @@ func (x *VmMoveRequest) String() string {
 func (*VmMoveRequest) ProtoMessage() {}
 
 func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[496]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[497]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33553,7 +33671,7 @@ func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveRequest.ProtoReflect.Descriptor instead.
 func (*VmMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{496}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{497}
 }
 
 func (x *VmMoveRequest) GetName() string {
@@ -33579,7 +33697,7 @@ type VmMoveResponse struct {
 
 func (x *VmMoveResponse) Reset() {
 	*x = VmMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[497]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[498]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33591,7 +33709,7 @@ func (x *VmMoveResponse) String() string {
 func (*VmMoveResponse) ProtoMessage() {}
 
 func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[497]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[498]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33604,7 +33722,7 @@ func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveResponse.ProtoReflect.Descriptor instead.
 func (*VmMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{497}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{498}
 }
 
 func (x *VmMoveResponse) GetGroup() *GroupInfo {
@@ -33626,7 +33744,7 @@ type VmMediumRequest struct {
 
 func (x *VmMediumRequest) Reset() {
 	*x = VmMediumRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[498]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[499]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33638,7 +33756,7 @@ func (x *VmMediumRequest) String() string {
 func (*VmMediumRequest) ProtoMessage() {}
 
 func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[498]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[499]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33651,7 +33769,7 @@ func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumRequest.ProtoReflect.Descriptor instead.
 func (*VmMediumRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{498}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{499}
 }
 
 func (x *VmMediumRequest) GetName() string {
@@ -33692,7 +33810,7 @@ type VmMediumResponse struct {
 
 func (x *VmMediumResponse) Reset() {
 	*x = VmMediumResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[499]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[500]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33704,7 +33822,7 @@ func (x *VmMediumResponse) String() string {
 func (*VmMediumResponse) ProtoMessage() {}
 
 func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[499]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[500]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33717,7 +33835,7 @@ func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumResponse.ProtoReflect.Descriptor instead.
 func (*VmMediumResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{499}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{500}
 }
 
 func (x *VmMediumResponse) GetRunning() bool {
@@ -33757,7 +33875,7 @@ type VmChangeRequest struct {
 
 func (x *VmChangeRequest) Reset() {
 	*x = VmChangeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[500]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[501]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33769,7 +33887,7 @@ func (x *VmChangeRequest) String() string {
 func (*VmChangeRequest) ProtoMessage() {}
 
 func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[500]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[501]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33782,7 +33900,7 @@ func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeRequest.ProtoReflect.Descriptor instead.
 func (*VmChangeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{500}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{501}
 }
 
 func (x *VmChangeRequest) GetName() string {
@@ -33951,7 +34069,7 @@ type VmSet struct {
 
 func (x *VmSet) Reset() {
 	*x = VmSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[501]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[502]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -33963,7 +34081,7 @@ func (x *VmSet) String() string {
 func (*VmSet) ProtoMessage() {}
 
 func (x *VmSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[501]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[502]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -33976,7 +34094,7 @@ func (x *VmSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSet.ProtoReflect.Descriptor instead.
 func (*VmSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{501}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{502}
 }
 
 func (x *VmSet) GetMemoryMib() int64 {
@@ -34081,7 +34199,7 @@ type VmSetHardware struct {
 
 func (x *VmSetHardware) Reset() {
 	*x = VmSetHardware{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[502]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[503]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34093,7 +34211,7 @@ func (x *VmSetHardware) String() string {
 func (*VmSetHardware) ProtoMessage() {}
 
 func (x *VmSetHardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[502]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[503]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34106,7 +34224,7 @@ func (x *VmSetHardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSetHardware.ProtoReflect.Descriptor instead.
 func (*VmSetHardware) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{502}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{503}
 }
 
 func (x *VmSetHardware) GetFirmware() string {
@@ -34185,7 +34303,7 @@ type SecureBootCertificates struct {
 
 func (x *SecureBootCertificates) Reset() {
 	*x = SecureBootCertificates{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[503]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[504]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34197,7 +34315,7 @@ func (x *SecureBootCertificates) String() string {
 func (*SecureBootCertificates) ProtoMessage() {}
 
 func (x *SecureBootCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[503]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[504]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34210,7 +34328,7 @@ func (x *SecureBootCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecureBootCertificates.ProtoReflect.Descriptor instead.
 func (*SecureBootCertificates) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{503}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{504}
 }
 
 func (x *SecureBootCertificates) GetDb() []string {
@@ -34250,7 +34368,7 @@ type VmTags struct {
 
 func (x *VmTags) Reset() {
 	*x = VmTags{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[504]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[505]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34262,7 +34380,7 @@ func (x *VmTags) String() string {
 func (*VmTags) ProtoMessage() {}
 
 func (x *VmTags) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[504]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[505]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34275,7 +34393,7 @@ func (x *VmTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTags.ProtoReflect.Descriptor instead.
 func (*VmTags) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{504}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{505}
 }
 
 func (x *VmTags) GetAll() []string {
@@ -34303,7 +34421,7 @@ type VmDiskAdd struct {
 
 func (x *VmDiskAdd) Reset() {
 	*x = VmDiskAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[505]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[506]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34315,7 +34433,7 @@ func (x *VmDiskAdd) String() string {
 func (*VmDiskAdd) ProtoMessage() {}
 
 func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[505]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[506]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34328,7 +34446,7 @@ func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskAdd.ProtoReflect.Descriptor instead.
 func (*VmDiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{505}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{506}
 }
 
 func (x *VmDiskAdd) GetPath() string {
@@ -34414,7 +34532,7 @@ type VmDiskSet struct {
 
 func (x *VmDiskSet) Reset() {
 	*x = VmDiskSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[506]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[507]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34426,7 +34544,7 @@ func (x *VmDiskSet) String() string {
 func (*VmDiskSet) ProtoMessage() {}
 
 func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[506]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[507]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34439,7 +34557,7 @@ func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskSet.ProtoReflect.Descriptor instead.
 func (*VmDiskSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{506}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{507}
 }
 
 func (x *VmDiskSet) GetDisk() string {
@@ -34487,7 +34605,7 @@ type VmDiskGrow struct {
 
 func (x *VmDiskGrow) Reset() {
 	*x = VmDiskGrow{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[507]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[508]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34499,7 +34617,7 @@ func (x *VmDiskGrow) String() string {
 func (*VmDiskGrow) ProtoMessage() {}
 
 func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[507]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[508]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34512,7 +34630,7 @@ func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskGrow.ProtoReflect.Descriptor instead.
 func (*VmDiskGrow) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{507}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{508}
 }
 
 func (x *VmDiskGrow) GetDisk() string {
@@ -34539,7 +34657,7 @@ type VmDiskRemove struct {
 
 func (x *VmDiskRemove) Reset() {
 	*x = VmDiskRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[508]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[509]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34551,7 +34669,7 @@ func (x *VmDiskRemove) String() string {
 func (*VmDiskRemove) ProtoMessage() {}
 
 func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[508]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[509]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34564,7 +34682,7 @@ func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskRemove.ProtoReflect.Descriptor instead.
 func (*VmDiskRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{508}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{509}
 }
 
 func (x *VmDiskRemove) GetDisk() string {
@@ -34593,7 +34711,7 @@ type VmCardAdd struct {
 
 func (x *VmCardAdd) Reset() {
 	*x = VmCardAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[509]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[510]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34605,7 +34723,7 @@ func (x *VmCardAdd) String() string {
 func (*VmCardAdd) ProtoMessage() {}
 
 func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[509]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[510]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34618,7 +34736,7 @@ func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardAdd.ProtoReflect.Descriptor instead.
 func (*VmCardAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{509}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{510}
 }
 
 func (x *VmCardAdd) GetNetwork() string {
@@ -34662,7 +34780,7 @@ type VmCardSet struct {
 
 func (x *VmCardSet) Reset() {
 	*x = VmCardSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[510]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[511]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34674,7 +34792,7 @@ func (x *VmCardSet) String() string {
 func (*VmCardSet) ProtoMessage() {}
 
 func (x *VmCardSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[510]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[511]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34687,7 +34805,7 @@ func (x *VmCardSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardSet.ProtoReflect.Descriptor instead.
 func (*VmCardSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{510}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{511}
 }
 
 func (x *VmCardSet) GetCard() string {
@@ -34734,7 +34852,7 @@ type VmCardRemove struct {
 
 func (x *VmCardRemove) Reset() {
 	*x = VmCardRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[511]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[512]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34746,7 +34864,7 @@ func (x *VmCardRemove) String() string {
 func (*VmCardRemove) ProtoMessage() {}
 
 func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[511]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[512]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34759,7 +34877,7 @@ func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardRemove.ProtoReflect.Descriptor instead.
 func (*VmCardRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{511}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{512}
 }
 
 func (x *VmCardRemove) GetCard() string {
@@ -34785,7 +34903,7 @@ type VmChangeResponse struct {
 
 func (x *VmChangeResponse) Reset() {
 	*x = VmChangeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[512]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[513]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34797,7 +34915,7 @@ func (x *VmChangeResponse) String() string {
 func (*VmChangeResponse) ProtoMessage() {}
 
 func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[512]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[513]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34810,7 +34928,7 @@ func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeResponse.ProtoReflect.Descriptor instead.
 func (*VmChangeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{512}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{513}
 }
 
 func (x *VmChangeResponse) GetRunning() bool {
@@ -34881,7 +34999,7 @@ type VmDifference struct {
 
 func (x *VmDifference) Reset() {
 	*x = VmDifference{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[513]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[514]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34893,7 +35011,7 @@ func (x *VmDifference) String() string {
 func (*VmDifference) ProtoMessage() {}
 
 func (x *VmDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[513]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[514]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34906,7 +35024,7 @@ func (x *VmDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDifference.ProtoReflect.Descriptor instead.
 func (*VmDifference) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{513}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{514}
 }
 
 func (x *VmDifference) GetSetting() string {
@@ -34946,7 +35064,7 @@ type VmDiskInfo struct {
 
 func (x *VmDiskInfo) Reset() {
 	*x = VmDiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[514]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[515]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -34958,7 +35076,7 @@ func (x *VmDiskInfo) String() string {
 func (*VmDiskInfo) ProtoMessage() {}
 
 func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[514]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[515]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -34971,7 +35089,7 @@ func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskInfo.ProtoReflect.Descriptor instead.
 func (*VmDiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{514}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{515}
 }
 
 func (x *VmDiskInfo) GetPath() string {
@@ -35043,7 +35161,7 @@ type VmCardInfo struct {
 
 func (x *VmCardInfo) Reset() {
 	*x = VmCardInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[515]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[516]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35055,7 +35173,7 @@ func (x *VmCardInfo) String() string {
 func (*VmCardInfo) ProtoMessage() {}
 
 func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[515]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[516]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35068,7 +35186,7 @@ func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardInfo.ProtoReflect.Descriptor instead.
 func (*VmCardInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{515}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{516}
 }
 
 func (x *VmCardInfo) GetMac() string {
@@ -35122,7 +35240,7 @@ type MediumInfo struct {
 
 func (x *MediumInfo) Reset() {
 	*x = MediumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[516]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[517]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35134,7 +35252,7 @@ func (x *MediumInfo) String() string {
 func (*MediumInfo) ProtoMessage() {}
 
 func (x *MediumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[516]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[517]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35147,7 +35265,7 @@ func (x *MediumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumInfo.ProtoReflect.Descriptor instead.
 func (*MediumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{516}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{517}
 }
 
 func (x *MediumInfo) GetName() string {
@@ -35210,7 +35328,7 @@ type MediaAddRequest struct {
 
 func (x *MediaAddRequest) Reset() {
 	*x = MediaAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[517]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[518]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35222,7 +35340,7 @@ func (x *MediaAddRequest) String() string {
 func (*MediaAddRequest) ProtoMessage() {}
 
 func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[517]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[518]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35235,7 +35353,7 @@ func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddRequest.ProtoReflect.Descriptor instead.
 func (*MediaAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{517}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{518}
 }
 
 func (x *MediaAddRequest) GetStart() *MediumStart {
@@ -35271,7 +35389,7 @@ type MediumStart struct {
 
 func (x *MediumStart) Reset() {
 	*x = MediumStart{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[518]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[519]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35283,7 +35401,7 @@ func (x *MediumStart) String() string {
 func (*MediumStart) ProtoMessage() {}
 
 func (x *MediumStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[518]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[519]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35296,7 +35414,7 @@ func (x *MediumStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumStart.ProtoReflect.Descriptor instead.
 func (*MediumStart) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{518}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{519}
 }
 
 func (x *MediumStart) GetName() string {
@@ -35337,7 +35455,7 @@ type MediumEnd struct {
 
 func (x *MediumEnd) Reset() {
 	*x = MediumEnd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[519]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[520]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35349,7 +35467,7 @@ func (x *MediumEnd) String() string {
 func (*MediumEnd) ProtoMessage() {}
 
 func (x *MediumEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[519]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[520]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35362,7 +35480,7 @@ func (x *MediumEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumEnd.ProtoReflect.Descriptor instead.
 func (*MediumEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{519}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{520}
 }
 
 func (x *MediumEnd) GetSize() int64 {
@@ -35388,7 +35506,7 @@ type MediaAddResponse struct {
 
 func (x *MediaAddResponse) Reset() {
 	*x = MediaAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[520]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[521]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35400,7 +35518,7 @@ func (x *MediaAddResponse) String() string {
 func (*MediaAddResponse) ProtoMessage() {}
 
 func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[520]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[521]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35413,7 +35531,7 @@ func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddResponse.ProtoReflect.Descriptor instead.
 func (*MediaAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{520}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{521}
 }
 
 func (x *MediaAddResponse) GetMedium() *MediumInfo {
@@ -35442,7 +35560,7 @@ type UploadInfo struct {
 
 func (x *UploadInfo) Reset() {
 	*x = UploadInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[521]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[522]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35454,7 +35572,7 @@ func (x *UploadInfo) String() string {
 func (*UploadInfo) ProtoMessage() {}
 
 func (x *UploadInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[521]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[522]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35467,7 +35585,7 @@ func (x *UploadInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadInfo.ProtoReflect.Descriptor instead.
 func (*UploadInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{521}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{522}
 }
 
 func (x *UploadInfo) GetId() string {
@@ -35547,7 +35665,7 @@ type UploadWriteRequest struct {
 
 func (x *UploadWriteRequest) Reset() {
 	*x = UploadWriteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[522]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[523]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35559,7 +35677,7 @@ func (x *UploadWriteRequest) String() string {
 func (*UploadWriteRequest) ProtoMessage() {}
 
 func (x *UploadWriteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[522]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[523]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35572,7 +35690,7 @@ func (x *UploadWriteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadWriteRequest.ProtoReflect.Descriptor instead.
 func (*UploadWriteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{522}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{523}
 }
 
 func (x *UploadWriteRequest) GetId() string {
@@ -35629,7 +35747,7 @@ type UploadFinishRequest struct {
 
 func (x *UploadFinishRequest) Reset() {
 	*x = UploadFinishRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[523]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[524]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35641,7 +35759,7 @@ func (x *UploadFinishRequest) String() string {
 func (*UploadFinishRequest) ProtoMessage() {}
 
 func (x *UploadFinishRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[523]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[524]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35654,7 +35772,7 @@ func (x *UploadFinishRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadFinishRequest.ProtoReflect.Descriptor instead.
 func (*UploadFinishRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{523}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{524}
 }
 
 func (x *UploadFinishRequest) GetId() string {
@@ -35693,7 +35811,7 @@ type UploadListRequest struct {
 
 func (x *UploadListRequest) Reset() {
 	*x = UploadListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[524]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[525]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35705,7 +35823,7 @@ func (x *UploadListRequest) String() string {
 func (*UploadListRequest) ProtoMessage() {}
 
 func (x *UploadListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[524]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[525]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35718,7 +35836,7 @@ func (x *UploadListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadListRequest.ProtoReflect.Descriptor instead.
 func (*UploadListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{524}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{525}
 }
 
 type UploadListResponse struct {
@@ -35730,7 +35848,7 @@ type UploadListResponse struct {
 
 func (x *UploadListResponse) Reset() {
 	*x = UploadListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[525]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[526]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35742,7 +35860,7 @@ func (x *UploadListResponse) String() string {
 func (*UploadListResponse) ProtoMessage() {}
 
 func (x *UploadListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[525]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[526]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35755,7 +35873,7 @@ func (x *UploadListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadListResponse.ProtoReflect.Descriptor instead.
 func (*UploadListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{525}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{526}
 }
 
 func (x *UploadListResponse) GetUploads() []*UploadInfo {
@@ -35775,7 +35893,7 @@ type UploadCancelRequest struct {
 
 func (x *UploadCancelRequest) Reset() {
 	*x = UploadCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[526]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[527]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35787,7 +35905,7 @@ func (x *UploadCancelRequest) String() string {
 func (*UploadCancelRequest) ProtoMessage() {}
 
 func (x *UploadCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[526]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[527]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35800,7 +35918,7 @@ func (x *UploadCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadCancelRequest.ProtoReflect.Descriptor instead.
 func (*UploadCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{526}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{527}
 }
 
 func (x *UploadCancelRequest) GetId() string {
@@ -35825,7 +35943,7 @@ type UploadCancelResponse struct {
 
 func (x *UploadCancelResponse) Reset() {
 	*x = UploadCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[527]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[528]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35837,7 +35955,7 @@ func (x *UploadCancelResponse) String() string {
 func (*UploadCancelResponse) ProtoMessage() {}
 
 func (x *UploadCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[527]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[528]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35850,7 +35968,7 @@ func (x *UploadCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadCancelResponse.ProtoReflect.Descriptor instead.
 func (*UploadCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{527}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{528}
 }
 
 type MediaListRequest struct {
@@ -35861,7 +35979,7 @@ type MediaListRequest struct {
 
 func (x *MediaListRequest) Reset() {
 	*x = MediaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[528]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[529]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35873,7 +35991,7 @@ func (x *MediaListRequest) String() string {
 func (*MediaListRequest) ProtoMessage() {}
 
 func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[528]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[529]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35886,7 +36004,7 @@ func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListRequest.ProtoReflect.Descriptor instead.
 func (*MediaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{528}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{529}
 }
 
 type MediaListResponse struct {
@@ -35899,7 +36017,7 @@ type MediaListResponse struct {
 
 func (x *MediaListResponse) Reset() {
 	*x = MediaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[529]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[530]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35911,7 +36029,7 @@ func (x *MediaListResponse) String() string {
 func (*MediaListResponse) ProtoMessage() {}
 
 func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[529]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[530]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35924,7 +36042,7 @@ func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListResponse.ProtoReflect.Descriptor instead.
 func (*MediaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{529}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{530}
 }
 
 func (x *MediaListResponse) GetMedia() []*MediumInfo {
@@ -35951,7 +36069,7 @@ type MediaRemoveRequest struct {
 
 func (x *MediaRemoveRequest) Reset() {
 	*x = MediaRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[530]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[531]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -35963,7 +36081,7 @@ func (x *MediaRemoveRequest) String() string {
 func (*MediaRemoveRequest) ProtoMessage() {}
 
 func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[530]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[531]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -35976,7 +36094,7 @@ func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MediaRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{530}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{531}
 }
 
 func (x *MediaRemoveRequest) GetName() string {
@@ -36002,7 +36120,7 @@ type MediaRemoveResponse struct {
 
 func (x *MediaRemoveResponse) Reset() {
 	*x = MediaRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[531]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[532]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36014,7 +36132,7 @@ func (x *MediaRemoveResponse) String() string {
 func (*MediaRemoveResponse) ProtoMessage() {}
 
 func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[531]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[532]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36027,7 +36145,7 @@ func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveResponse.ProtoReflect.Descriptor instead.
 func (*MediaRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{531}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{532}
 }
 
 func (x *MediaRemoveResponse) GetMedium() *MediumInfo {
@@ -36046,7 +36164,7 @@ type VmScreenshotRequest struct {
 
 func (x *VmScreenshotRequest) Reset() {
 	*x = VmScreenshotRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[532]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[533]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36058,7 +36176,7 @@ func (x *VmScreenshotRequest) String() string {
 func (*VmScreenshotRequest) ProtoMessage() {}
 
 func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[532]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[533]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36071,7 +36189,7 @@ func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotRequest.ProtoReflect.Descriptor instead.
 func (*VmScreenshotRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{532}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{533}
 }
 
 func (x *VmScreenshotRequest) GetName() string {
@@ -36090,7 +36208,7 @@ type VmScreenshotResponse struct {
 
 func (x *VmScreenshotResponse) Reset() {
 	*x = VmScreenshotResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[533]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[534]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36102,7 +36220,7 @@ func (x *VmScreenshotResponse) String() string {
 func (*VmScreenshotResponse) ProtoMessage() {}
 
 func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[533]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[534]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36115,7 +36233,7 @@ func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotResponse.ProtoReflect.Descriptor instead.
 func (*VmScreenshotResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{533}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{534}
 }
 
 func (x *VmScreenshotResponse) GetPng() []byte {
@@ -36135,7 +36253,7 @@ type VmSendKeysRequest struct {
 
 func (x *VmSendKeysRequest) Reset() {
 	*x = VmSendKeysRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[534]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[535]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36147,7 +36265,7 @@ func (x *VmSendKeysRequest) String() string {
 func (*VmSendKeysRequest) ProtoMessage() {}
 
 func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[534]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[535]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36160,7 +36278,7 @@ func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysRequest.ProtoReflect.Descriptor instead.
 func (*VmSendKeysRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{534}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{535}
 }
 
 func (x *VmSendKeysRequest) GetName() string {
@@ -36185,7 +36303,7 @@ type VmSendKeysResponse struct {
 
 func (x *VmSendKeysResponse) Reset() {
 	*x = VmSendKeysResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[535]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[536]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36197,7 +36315,7 @@ func (x *VmSendKeysResponse) String() string {
 func (*VmSendKeysResponse) ProtoMessage() {}
 
 func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[535]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[536]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36210,7 +36328,7 @@ func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysResponse.ProtoReflect.Descriptor instead.
 func (*VmSendKeysResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{535}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{536}
 }
 
 type VmShowRequest struct {
@@ -36224,7 +36342,7 @@ type VmShowRequest struct {
 
 func (x *VmShowRequest) Reset() {
 	*x = VmShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[536]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[537]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36236,7 +36354,7 @@ func (x *VmShowRequest) String() string {
 func (*VmShowRequest) ProtoMessage() {}
 
 func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[536]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[537]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36249,7 +36367,7 @@ func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowRequest.ProtoReflect.Descriptor instead.
 func (*VmShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{536}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{537}
 }
 
 func (x *VmShowRequest) GetName() string {
@@ -36293,7 +36411,7 @@ type VmShowResponse struct {
 
 func (x *VmShowResponse) Reset() {
 	*x = VmShowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[537]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[538]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36305,7 +36423,7 @@ func (x *VmShowResponse) String() string {
 func (*VmShowResponse) ProtoMessage() {}
 
 func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[537]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[538]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36318,7 +36436,7 @@ func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowResponse.ProtoReflect.Descriptor instead.
 func (*VmShowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{537}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{538}
 }
 
 func (x *VmShowResponse) GetGroup() *GroupInfo {
@@ -36417,7 +36535,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[538]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[539]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36429,7 +36547,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[538]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[539]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36442,7 +36560,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{538}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{539}
 }
 
 func (x *Chunk) GetName() string {
@@ -36483,7 +36601,7 @@ type QuickMigrateRequest struct {
 
 func (x *QuickMigrateRequest) Reset() {
 	*x = QuickMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[539]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[540]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36495,7 +36613,7 @@ func (x *QuickMigrateRequest) String() string {
 func (*QuickMigrateRequest) ProtoMessage() {}
 
 func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[539]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[540]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36508,7 +36626,7 @@ func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuickMigrateRequest.ProtoReflect.Descriptor instead.
 func (*QuickMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{539}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{540}
 }
 
 func (x *QuickMigrateRequest) GetVm() string {
@@ -36537,7 +36655,7 @@ type LiveMigrateRequest struct {
 
 func (x *LiveMigrateRequest) Reset() {
 	*x = LiveMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[540]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[541]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36549,7 +36667,7 @@ func (x *LiveMigrateRequest) String() string {
 func (*LiveMigrateRequest) ProtoMessage() {}
 
 func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[540]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[541]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36562,7 +36680,7 @@ func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveMigrateRequest.ProtoReflect.Descriptor instead.
 func (*LiveMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{540}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{541}
 }
 
 func (x *LiveMigrateRequest) GetVm() string {
@@ -36608,7 +36726,7 @@ type MigrationOptions struct {
 
 func (x *MigrationOptions) Reset() {
 	*x = MigrationOptions{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[541]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[542]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36620,7 +36738,7 @@ func (x *MigrationOptions) String() string {
 func (*MigrationOptions) ProtoMessage() {}
 
 func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[541]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[542]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36633,7 +36751,7 @@ func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOptions.ProtoReflect.Descriptor instead.
 func (*MigrationOptions) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{541}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{542}
 }
 
 func (x *MigrationOptions) GetStreams() uint32 {
@@ -36689,7 +36807,7 @@ type MigrationFactsRequest struct {
 
 func (x *MigrationFactsRequest) Reset() {
 	*x = MigrationFactsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[542]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[543]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36701,7 +36819,7 @@ func (x *MigrationFactsRequest) String() string {
 func (*MigrationFactsRequest) ProtoMessage() {}
 
 func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[542]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[543]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36714,7 +36832,7 @@ func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsRequest.ProtoReflect.Descriptor instead.
 func (*MigrationFactsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{542}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{543}
 }
 
 func (x *MigrationFactsRequest) GetNetworks() []string {
@@ -36760,7 +36878,7 @@ type MigrationFactsResponse struct {
 
 func (x *MigrationFactsResponse) Reset() {
 	*x = MigrationFactsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[543]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[544]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36772,7 +36890,7 @@ func (x *MigrationFactsResponse) String() string {
 func (*MigrationFactsResponse) ProtoMessage() {}
 
 func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[543]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[544]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36785,7 +36903,7 @@ func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsResponse.ProtoReflect.Descriptor instead.
 func (*MigrationFactsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{543}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{544}
 }
 
 func (x *MigrationFactsResponse) GetName() string {
@@ -36898,7 +37016,7 @@ type CpuVerdict struct {
 
 func (x *CpuVerdict) Reset() {
 	*x = CpuVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[544]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[545]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36910,7 +37028,7 @@ func (x *CpuVerdict) String() string {
 func (*CpuVerdict) ProtoMessage() {}
 
 func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[544]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[545]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36923,7 +37041,7 @@ func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuVerdict.ProtoReflect.Descriptor instead.
 func (*CpuVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{544}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{545}
 }
 
 func (x *CpuVerdict) GetKnown() bool {
@@ -36958,7 +37076,7 @@ type MigrationCheckRequest struct {
 
 func (x *MigrationCheckRequest) Reset() {
 	*x = MigrationCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[545]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[546]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -36970,7 +37088,7 @@ func (x *MigrationCheckRequest) String() string {
 func (*MigrationCheckRequest) ProtoMessage() {}
 
 func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[545]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[546]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -36983,7 +37101,7 @@ func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{545}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{546}
 }
 
 func (x *MigrationCheckRequest) GetVm() string {
@@ -37026,7 +37144,7 @@ type MigrationCheckResponse struct {
 
 func (x *MigrationCheckResponse) Reset() {
 	*x = MigrationCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[546]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[547]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -37038,7 +37156,7 @@ func (x *MigrationCheckResponse) String() string {
 func (*MigrationCheckResponse) ProtoMessage() {}
 
 func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[546]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[547]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -37051,7 +37169,7 @@ func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{546}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{547}
 }
 
 func (x *MigrationCheckResponse) GetVm() string {
@@ -37143,7 +37261,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[547]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[548]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -37155,7 +37273,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[547]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[548]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -37168,7 +37286,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{547}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{548}
 }
 
 func (x *MigrationFinding) GetSeverity() string {
@@ -37207,7 +37325,7 @@ type MigrationListRequest struct {
 
 func (x *MigrationListRequest) Reset() {
 	*x = MigrationListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[548]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[549]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -37219,7 +37337,7 @@ func (x *MigrationListRequest) String() string {
 func (*MigrationListRequest) ProtoMessage() {}
 
 func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[548]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[549]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -37232,7 +37350,7 @@ func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListRequest.ProtoReflect.Descriptor instead.
 func (*MigrationListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{548}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{549}
 }
 
 type MigrationListResponse struct {
@@ -37244,7 +37362,7 @@ type MigrationListResponse struct {
 
 func (x *MigrationListResponse) Reset() {
 	*x = MigrationListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[549]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[550]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -37256,7 +37374,7 @@ func (x *MigrationListResponse) String() string {
 func (*MigrationListResponse) ProtoMessage() {}
 
 func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[549]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[550]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -37269,7 +37387,7 @@ func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListResponse.ProtoReflect.Descriptor instead.
 func (*MigrationListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{549}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{550}
 }
 
 func (x *MigrationListResponse) GetMoves() []*MigrationUpdate {
@@ -37288,7 +37406,7 @@ type MigrationCancelRequest struct {
 
 func (x *MigrationCancelRequest) Reset() {
 	*x = MigrationCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[550]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[551]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -37300,7 +37418,7 @@ func (x *MigrationCancelRequest) String() string {
 func (*MigrationCancelRequest) ProtoMessage() {}
 
 func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[550]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[551]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -37313,7 +37431,7 @@ func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{550}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{551}
 }
 
 func (x *MigrationCancelRequest) GetVm() string {
@@ -37331,7 +37449,7 @@ type MigrationCancelResponse struct {
 
 func (x *MigrationCancelResponse) Reset() {
 	*x = MigrationCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[551]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[552]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -37343,7 +37461,7 @@ func (x *MigrationCancelResponse) String() string {
 func (*MigrationCancelResponse) ProtoMessage() {}
 
 func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[551]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[552]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -37356,7 +37474,7 @@ func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{551}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{552}
 }
 
 type MigrationSettings struct {
@@ -37371,7 +37489,7 @@ type MigrationSettings struct {
 
 func (x *MigrationSettings) Reset() {
 	*x = MigrationSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[552]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[553]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -37383,7 +37501,7 @@ func (x *MigrationSettings) String() string {
 func (*MigrationSettings) ProtoMessage() {}
 
 func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[552]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[553]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -37396,7 +37514,7 @@ func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSettings.ProtoReflect.Descriptor instead.
 func (*MigrationSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{552}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{553}
 }
 
 func (x *MigrationSettings) GetOut() uint32 {
@@ -37439,7 +37557,7 @@ type MigrationSetRequest struct {
 
 func (x *MigrationSetRequest) Reset() {
 	*x = MigrationSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[553]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[554]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -37451,7 +37569,7 @@ func (x *MigrationSetRequest) String() string {
 func (*MigrationSetRequest) ProtoMessage() {}
 
 func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[553]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[554]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -37464,7 +37582,7 @@ func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetRequest.ProtoReflect.Descriptor instead.
 func (*MigrationSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{553}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{554}
 }
 
 func (x *MigrationSetRequest) GetOut() uint32 {
@@ -37504,7 +37622,7 @@ type MigrationSetResponse struct {
 
 func (x *MigrationSetResponse) Reset() {
 	*x = MigrationSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[554]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[555]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -37516,7 +37634,7 @@ func (x *MigrationSetResponse) String() string {
 func (*MigrationSetResponse) ProtoMessage() {}
 
 func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[554]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[555]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -37529,7 +37647,7 @@ func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetResponse.ProtoReflect.Descriptor instead.
 func (*MigrationSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{554}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{555}
 }
 
 func (x *MigrationSetResponse) GetSettings() *MigrationSettings {
@@ -37575,7 +37693,7 @@ type MigrationUpdate struct {
 
 func (x *MigrationUpdate) Reset() {
 	*x = MigrationUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[555]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[556]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -37587,7 +37705,7 @@ func (x *MigrationUpdate) String() string {
 func (*MigrationUpdate) ProtoMessage() {}
 
 func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[555]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[556]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -37600,7 +37718,7 @@ func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationUpdate.ProtoReflect.Descriptor instead.
 func (*MigrationUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{555}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{556}
 }
 
 func (x *MigrationUpdate) GetId() uint64 {
@@ -37809,7 +37927,7 @@ type EventAddRequest struct {
 
 func (x *EventAddRequest) Reset() {
 	*x = EventAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[556]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[557]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -37821,7 +37939,7 @@ func (x *EventAddRequest) String() string {
 func (*EventAddRequest) ProtoMessage() {}
 
 func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[556]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[557]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -37834,7 +37952,7 @@ func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddRequest.ProtoReflect.Descriptor instead.
 func (*EventAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{556}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{557}
 }
 
 func (x *EventAddRequest) GetText() string {
@@ -37859,7 +37977,7 @@ type EventAddResponse struct {
 
 func (x *EventAddResponse) Reset() {
 	*x = EventAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[557]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[558]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -37871,7 +37989,7 @@ func (x *EventAddResponse) String() string {
 func (*EventAddResponse) ProtoMessage() {}
 
 func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[557]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[558]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -37884,7 +38002,7 @@ func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddResponse.ProtoReflect.Descriptor instead.
 func (*EventAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{557}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{558}
 }
 
 type LogCollectRequest struct {
@@ -37898,7 +38016,7 @@ type LogCollectRequest struct {
 
 func (x *LogCollectRequest) Reset() {
 	*x = LogCollectRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[558]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[559]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -37910,7 +38028,7 @@ func (x *LogCollectRequest) String() string {
 func (*LogCollectRequest) ProtoMessage() {}
 
 func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[558]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[559]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -37923,7 +38041,7 @@ func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCollectRequest.ProtoReflect.Descriptor instead.
 func (*LogCollectRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{558}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{559}
 }
 
 func (x *LogCollectRequest) GetNode() string {
@@ -37958,7 +38076,7 @@ type LogPiece struct {
 
 func (x *LogPiece) Reset() {
 	*x = LogPiece{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[559]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[560]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -37970,7 +38088,7 @@ func (x *LogPiece) String() string {
 func (*LogPiece) ProtoMessage() {}
 
 func (x *LogPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[559]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[560]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -37983,7 +38101,7 @@ func (x *LogPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPiece.ProtoReflect.Descriptor instead.
 func (*LogPiece) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{559}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{560}
 }
 
 func (x *LogPiece) GetFile() string {
@@ -38024,7 +38142,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[560]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[561]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -38036,7 +38154,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[560]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[561]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -38049,7 +38167,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{560}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{561}
 }
 
 func (x *EventsRequest) GetRecent() bool {
@@ -38124,7 +38242,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[561]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[562]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -38136,7 +38254,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[561]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[562]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -38149,7 +38267,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{561}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{562}
 }
 
 func (x *Event) GetId() uint64 {
@@ -38221,7 +38339,7 @@ type CheckpointRevertCheckResponse struct {
 
 func (x *CheckpointRevertCheckResponse) Reset() {
 	*x = CheckpointRevertCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[562]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[563]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -38233,7 +38351,7 @@ func (x *CheckpointRevertCheckResponse) String() string {
 func (*CheckpointRevertCheckResponse) ProtoMessage() {}
 
 func (x *CheckpointRevertCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[562]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[563]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -38246,7 +38364,7 @@ func (x *CheckpointRevertCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertCheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{562}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{563}
 }
 
 func (x *CheckpointRevertCheckResponse) GetCheckpoint() string {
@@ -38303,7 +38421,7 @@ type TrashEntry struct {
 
 func (x *TrashEntry) Reset() {
 	*x = TrashEntry{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[563]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[564]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -38315,7 +38433,7 @@ func (x *TrashEntry) String() string {
 func (*TrashEntry) ProtoMessage() {}
 
 func (x *TrashEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[563]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[564]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -38328,7 +38446,7 @@ func (x *TrashEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEntry.ProtoReflect.Descriptor instead.
 func (*TrashEntry) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{563}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{564}
 }
 
 func (x *TrashEntry) GetId() string {
@@ -38410,7 +38528,7 @@ type TrashListRequest struct {
 
 func (x *TrashListRequest) Reset() {
 	*x = TrashListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[564]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[565]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -38422,7 +38540,7 @@ func (x *TrashListRequest) String() string {
 func (*TrashListRequest) ProtoMessage() {}
 
 func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[564]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[565]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -38435,7 +38553,7 @@ func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListRequest.ProtoReflect.Descriptor instead.
 func (*TrashListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{564}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{565}
 }
 
 func (x *TrashListRequest) GetVolume() string {
@@ -38456,7 +38574,7 @@ type TrashListResponse struct {
 
 func (x *TrashListResponse) Reset() {
 	*x = TrashListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[565]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[566]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -38468,7 +38586,7 @@ func (x *TrashListResponse) String() string {
 func (*TrashListResponse) ProtoMessage() {}
 
 func (x *TrashListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[565]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[566]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -38481,7 +38599,7 @@ func (x *TrashListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListResponse.ProtoReflect.Descriptor instead.
 func (*TrashListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{565}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{566}
 }
 
 func (x *TrashListResponse) GetEntries() []*TrashEntry {
@@ -38520,7 +38638,7 @@ type TrashRestoreRequest struct {
 
 func (x *TrashRestoreRequest) Reset() {
 	*x = TrashRestoreRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[566]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[567]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -38532,7 +38650,7 @@ func (x *TrashRestoreRequest) String() string {
 func (*TrashRestoreRequest) ProtoMessage() {}
 
 func (x *TrashRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[566]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[567]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -38545,7 +38663,7 @@ func (x *TrashRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashRestoreRequest.ProtoReflect.Descriptor instead.
 func (*TrashRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{566}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{567}
 }
 
 func (x *TrashRestoreRequest) GetEntry() string {
@@ -38614,7 +38732,7 @@ type TrashRestoreResponse struct {
 
 func (x *TrashRestoreResponse) Reset() {
 	*x = TrashRestoreResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[567]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[568]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -38626,7 +38744,7 @@ func (x *TrashRestoreResponse) String() string {
 func (*TrashRestoreResponse) ProtoMessage() {}
 
 func (x *TrashRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[567]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[568]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -38639,7 +38757,7 @@ func (x *TrashRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashRestoreResponse.ProtoReflect.Descriptor instead.
 func (*TrashRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{567}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{568}
 }
 
 func (x *TrashRestoreResponse) GetEntry() *TrashEntry {
@@ -38715,7 +38833,7 @@ type TrashEmptyRequest struct {
 
 func (x *TrashEmptyRequest) Reset() {
 	*x = TrashEmptyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[568]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[569]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -38727,7 +38845,7 @@ func (x *TrashEmptyRequest) String() string {
 func (*TrashEmptyRequest) ProtoMessage() {}
 
 func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[568]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[569]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -38740,7 +38858,7 @@ func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyRequest.ProtoReflect.Descriptor instead.
 func (*TrashEmptyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{568}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{569}
 }
 
 func (x *TrashEmptyRequest) GetEntries() []string {
@@ -38766,7 +38884,7 @@ type TrashEmptyResponse struct {
 
 func (x *TrashEmptyResponse) Reset() {
 	*x = TrashEmptyResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[569]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[570]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -38778,7 +38896,7 @@ func (x *TrashEmptyResponse) String() string {
 func (*TrashEmptyResponse) ProtoMessage() {}
 
 func (x *TrashEmptyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[569]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[570]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -38791,7 +38909,7 @@ func (x *TrashEmptyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyResponse.ProtoReflect.Descriptor instead.
 func (*TrashEmptyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{569}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{570}
 }
 
 func (x *TrashEmptyResponse) GetDeleted() []*TrashEntry {
@@ -38810,7 +38928,7 @@ type TrashSetRequest struct {
 
 func (x *TrashSetRequest) Reset() {
 	*x = TrashSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[570]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[571]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -38822,7 +38940,7 @@ func (x *TrashSetRequest) String() string {
 func (*TrashSetRequest) ProtoMessage() {}
 
 func (x *TrashSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[570]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[571]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -38835,7 +38953,7 @@ func (x *TrashSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSetRequest.ProtoReflect.Descriptor instead.
 func (*TrashSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{570}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{571}
 }
 
 func (x *TrashSetRequest) GetKeepMs() int64 {
@@ -38854,7 +38972,7 @@ type TrashSetResponse struct {
 
 func (x *TrashSetResponse) Reset() {
 	*x = TrashSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[571]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[572]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -38866,7 +38984,7 @@ func (x *TrashSetResponse) String() string {
 func (*TrashSetResponse) ProtoMessage() {}
 
 func (x *TrashSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[571]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[572]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -38879,7 +38997,7 @@ func (x *TrashSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSetResponse.ProtoReflect.Descriptor instead.
 func (*TrashSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{571}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{572}
 }
 
 func (x *TrashSetResponse) GetKeepMs() int64 {
@@ -38899,7 +39017,7 @@ type OwnerConfirmRequest struct {
 
 func (x *OwnerConfirmRequest) Reset() {
 	*x = OwnerConfirmRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[572]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[573]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -38911,7 +39029,7 @@ func (x *OwnerConfirmRequest) String() string {
 func (*OwnerConfirmRequest) ProtoMessage() {}
 
 func (x *OwnerConfirmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[572]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[573]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -38924,7 +39042,7 @@ func (x *OwnerConfirmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerConfirmRequest.ProtoReflect.Descriptor instead.
 func (*OwnerConfirmRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{572}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{573}
 }
 
 func (x *OwnerConfirmRequest) GetPassword() string {
@@ -38951,7 +39069,7 @@ type OwnerConfirmResponse struct {
 
 func (x *OwnerConfirmResponse) Reset() {
 	*x = OwnerConfirmResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[573]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[574]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -38963,7 +39081,7 @@ func (x *OwnerConfirmResponse) String() string {
 func (*OwnerConfirmResponse) ProtoMessage() {}
 
 func (x *OwnerConfirmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[573]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[574]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -38976,7 +39094,7 @@ func (x *OwnerConfirmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerConfirmResponse.ProtoReflect.Descriptor instead.
 func (*OwnerConfirmResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{573}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{574}
 }
 
 func (x *OwnerConfirmResponse) GetToken() string {
@@ -39002,7 +39120,7 @@ type NetworkPlanShowRequest struct {
 
 func (x *NetworkPlanShowRequest) Reset() {
 	*x = NetworkPlanShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[574]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[575]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39014,7 +39132,7 @@ func (x *NetworkPlanShowRequest) String() string {
 func (*NetworkPlanShowRequest) ProtoMessage() {}
 
 func (x *NetworkPlanShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[574]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[575]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39027,7 +39145,7 @@ func (x *NetworkPlanShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkPlanShowRequest.ProtoReflect.Descriptor instead.
 func (*NetworkPlanShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{574}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{575}
 }
 
 func (x *NetworkPlanShowRequest) GetNodes() []string {
@@ -39049,7 +39167,7 @@ type NetworkPlanInfo struct {
 
 func (x *NetworkPlanInfo) Reset() {
 	*x = NetworkPlanInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[575]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[576]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39061,7 +39179,7 @@ func (x *NetworkPlanInfo) String() string {
 func (*NetworkPlanInfo) ProtoMessage() {}
 
 func (x *NetworkPlanInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[575]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[576]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39074,7 +39192,7 @@ func (x *NetworkPlanInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkPlanInfo.ProtoReflect.Descriptor instead.
 func (*NetworkPlanInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{575}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{576}
 }
 
 func (x *NetworkPlanInfo) GetPlan() *netplanpb.NetworkPlan {
@@ -39117,7 +39235,7 @@ type NetworkPlanRequest struct {
 
 func (x *NetworkPlanRequest) Reset() {
 	*x = NetworkPlanRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[576]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[577]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39129,7 +39247,7 @@ func (x *NetworkPlanRequest) String() string {
 func (*NetworkPlanRequest) ProtoMessage() {}
 
 func (x *NetworkPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[576]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[577]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39142,7 +39260,7 @@ func (x *NetworkPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkPlanRequest.ProtoReflect.Descriptor instead.
 func (*NetworkPlanRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{576}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{577}
 }
 
 func (x *NetworkPlanRequest) GetNodes() []string {
@@ -39188,7 +39306,7 @@ type NetworkPlanResponse struct {
 
 func (x *NetworkPlanResponse) Reset() {
 	*x = NetworkPlanResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[577]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[578]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39200,7 +39318,7 @@ func (x *NetworkPlanResponse) String() string {
 func (*NetworkPlanResponse) ProtoMessage() {}
 
 func (x *NetworkPlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[577]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[578]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39213,7 +39331,7 @@ func (x *NetworkPlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkPlanResponse.ProtoReflect.Descriptor instead.
 func (*NetworkPlanResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{577}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{578}
 }
 
 func (x *NetworkPlanResponse) GetPlan() *netplanpb.NetworkPlan {
@@ -39274,7 +39392,7 @@ type NetworkSurveyRequest struct {
 
 func (x *NetworkSurveyRequest) Reset() {
 	*x = NetworkSurveyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[578]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[579]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39286,7 +39404,7 @@ func (x *NetworkSurveyRequest) String() string {
 func (*NetworkSurveyRequest) ProtoMessage() {}
 
 func (x *NetworkSurveyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[578]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[579]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39299,7 +39417,7 @@ func (x *NetworkSurveyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSurveyRequest.ProtoReflect.Descriptor instead.
 func (*NetworkSurveyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{578}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{579}
 }
 
 func (x *NetworkSurveyRequest) GetDetect() bool {
@@ -39321,7 +39439,7 @@ type NetworkTrialRequest struct {
 
 func (x *NetworkTrialRequest) Reset() {
 	*x = NetworkTrialRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[579]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[580]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39333,7 +39451,7 @@ func (x *NetworkTrialRequest) String() string {
 func (*NetworkTrialRequest) ProtoMessage() {}
 
 func (x *NetworkTrialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[579]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[580]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39346,7 +39464,7 @@ func (x *NetworkTrialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkTrialRequest.ProtoReflect.Descriptor instead.
 func (*NetworkTrialRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{579}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{580}
 }
 
 func (x *NetworkTrialRequest) GetAction() string {
@@ -39385,7 +39503,7 @@ type NetworkTrialResponse struct {
 
 func (x *NetworkTrialResponse) Reset() {
 	*x = NetworkTrialResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[580]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[581]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39397,7 +39515,7 @@ func (x *NetworkTrialResponse) String() string {
 func (*NetworkTrialResponse) ProtoMessage() {}
 
 func (x *NetworkTrialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[580]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[581]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39410,7 +39528,7 @@ func (x *NetworkTrialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkTrialResponse.ProtoReflect.Descriptor instead.
 func (*NetworkTrialResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{580}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{581}
 }
 
 type ServerIntroduceRequest struct {
@@ -39423,7 +39541,7 @@ type ServerIntroduceRequest struct {
 
 func (x *ServerIntroduceRequest) Reset() {
 	*x = ServerIntroduceRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[581]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[582]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39435,7 +39553,7 @@ func (x *ServerIntroduceRequest) String() string {
 func (*ServerIntroduceRequest) ProtoMessage() {}
 
 func (x *ServerIntroduceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[581]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[582]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39448,7 +39566,7 @@ func (x *ServerIntroduceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerIntroduceRequest.ProtoReflect.Descriptor instead.
 func (*ServerIntroduceRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{581}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{582}
 }
 
 func (x *ServerIntroduceRequest) GetAddress() string {
@@ -39474,7 +39592,7 @@ type ServersInspectRequest struct {
 
 func (x *ServersInspectRequest) Reset() {
 	*x = ServersInspectRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[582]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[583]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39486,7 +39604,7 @@ func (x *ServersInspectRequest) String() string {
 func (*ServersInspectRequest) ProtoMessage() {}
 
 func (x *ServersInspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[582]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[583]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39499,7 +39617,7 @@ func (x *ServersInspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServersInspectRequest.ProtoReflect.Descriptor instead.
 func (*ServersInspectRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{582}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{583}
 }
 
 func (x *ServersInspectRequest) GetNodes() []string {
@@ -39518,7 +39636,7 @@ type ServersInspectResponse struct {
 
 func (x *ServersInspectResponse) Reset() {
 	*x = ServersInspectResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[583]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[584]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39530,7 +39648,7 @@ func (x *ServersInspectResponse) String() string {
 func (*ServersInspectResponse) ProtoMessage() {}
 
 func (x *ServersInspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[583]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[584]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39543,7 +39661,7 @@ func (x *ServersInspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServersInspectResponse.ProtoReflect.Descriptor instead.
 func (*ServersInspectResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{583}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{584}
 }
 
 func (x *ServersInspectResponse) GetServers() []*InspectedServer {
@@ -39566,7 +39684,7 @@ type InspectedServer struct {
 
 func (x *InspectedServer) Reset() {
 	*x = InspectedServer{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[584]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[585]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39578,7 +39696,7 @@ func (x *InspectedServer) String() string {
 func (*InspectedServer) ProtoMessage() {}
 
 func (x *InspectedServer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[584]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[585]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39591,7 +39709,7 @@ func (x *InspectedServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectedServer.ProtoReflect.Descriptor instead.
 func (*InspectedServer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{584}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{585}
 }
 
 func (x *InspectedServer) GetName() string {
@@ -39641,7 +39759,7 @@ type ServersPrepareRequest struct {
 
 func (x *ServersPrepareRequest) Reset() {
 	*x = ServersPrepareRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[585]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[586]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39653,7 +39771,7 @@ func (x *ServersPrepareRequest) String() string {
 func (*ServersPrepareRequest) ProtoMessage() {}
 
 func (x *ServersPrepareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[585]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[586]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39666,7 +39784,7 @@ func (x *ServersPrepareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServersPrepareRequest.ProtoReflect.Descriptor instead.
 func (*ServersPrepareRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{585}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{586}
 }
 
 func (x *ServersPrepareRequest) GetNodes() []string {
@@ -39706,7 +39824,7 @@ type ServerShowRequest struct {
 
 func (x *ServerShowRequest) Reset() {
 	*x = ServerShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[586]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[587]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39718,7 +39836,7 @@ func (x *ServerShowRequest) String() string {
 func (*ServerShowRequest) ProtoMessage() {}
 
 func (x *ServerShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[586]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[587]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39731,7 +39849,7 @@ func (x *ServerShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerShowRequest.ProtoReflect.Descriptor instead.
 func (*ServerShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{586}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{587}
 }
 
 func (x *ServerShowRequest) GetNode() string {
@@ -39766,7 +39884,7 @@ type ServerInfo struct {
 
 func (x *ServerInfo) Reset() {
 	*x = ServerInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[587]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[588]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39778,7 +39896,7 @@ func (x *ServerInfo) String() string {
 func (*ServerInfo) ProtoMessage() {}
 
 func (x *ServerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[587]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[588]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39791,7 +39909,7 @@ func (x *ServerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerInfo.ProtoReflect.Descriptor instead.
 func (*ServerInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{587}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{588}
 }
 
 func (x *ServerInfo) GetName() string {
@@ -39928,7 +40046,7 @@ type ServerNic struct {
 
 func (x *ServerNic) Reset() {
 	*x = ServerNic{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[588]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[589]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -39940,7 +40058,7 @@ func (x *ServerNic) String() string {
 func (*ServerNic) ProtoMessage() {}
 
 func (x *ServerNic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[588]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[589]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -39953,7 +40071,7 @@ func (x *ServerNic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerNic.ProtoReflect.Descriptor instead.
 func (*ServerNic) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{588}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{589}
 }
 
 func (x *ServerNic) GetName() string {
@@ -40017,7 +40135,7 @@ type ServerDisk struct {
 
 func (x *ServerDisk) Reset() {
 	*x = ServerDisk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[589]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[590]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40029,7 +40147,7 @@ func (x *ServerDisk) String() string {
 func (*ServerDisk) ProtoMessage() {}
 
 func (x *ServerDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[589]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[590]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40042,7 +40160,7 @@ func (x *ServerDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerDisk.ProtoReflect.Descriptor instead.
 func (*ServerDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{589}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{590}
 }
 
 func (x *ServerDisk) GetName() string {
@@ -40082,7 +40200,7 @@ type ServerUpdatesRequest struct {
 
 func (x *ServerUpdatesRequest) Reset() {
 	*x = ServerUpdatesRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[590]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[591]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40094,7 +40212,7 @@ func (x *ServerUpdatesRequest) String() string {
 func (*ServerUpdatesRequest) ProtoMessage() {}
 
 func (x *ServerUpdatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[590]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[591]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40107,7 +40225,7 @@ func (x *ServerUpdatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerUpdatesRequest.ProtoReflect.Descriptor instead.
 func (*ServerUpdatesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{590}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{591}
 }
 
 func (x *ServerUpdatesRequest) GetNode() string {
@@ -40129,7 +40247,7 @@ type ServerUpdatesResponse struct {
 
 func (x *ServerUpdatesResponse) Reset() {
 	*x = ServerUpdatesResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[591]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[592]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40141,7 +40259,7 @@ func (x *ServerUpdatesResponse) String() string {
 func (*ServerUpdatesResponse) ProtoMessage() {}
 
 func (x *ServerUpdatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[591]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[592]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40154,7 +40272,7 @@ func (x *ServerUpdatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerUpdatesResponse.ProtoReflect.Descriptor instead.
 func (*ServerUpdatesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{591}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{592}
 }
 
 func (x *ServerUpdatesResponse) GetNode() string {
@@ -40198,7 +40316,7 @@ type PackageUpdate struct {
 
 func (x *PackageUpdate) Reset() {
 	*x = PackageUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[592]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[593]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40210,7 +40328,7 @@ func (x *PackageUpdate) String() string {
 func (*PackageUpdate) ProtoMessage() {}
 
 func (x *PackageUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[592]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[593]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40223,7 +40341,7 @@ func (x *PackageUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageUpdate.ProtoReflect.Descriptor instead.
 func (*PackageUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{592}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{593}
 }
 
 func (x *PackageUpdate) GetName() string {
@@ -40273,7 +40391,7 @@ type ServerPowerRequest struct {
 
 func (x *ServerPowerRequest) Reset() {
 	*x = ServerPowerRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[593]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[594]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40285,7 +40403,7 @@ func (x *ServerPowerRequest) String() string {
 func (*ServerPowerRequest) ProtoMessage() {}
 
 func (x *ServerPowerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[593]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[594]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40298,7 +40416,7 @@ func (x *ServerPowerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerPowerRequest.ProtoReflect.Descriptor instead.
 func (*ServerPowerRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{593}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{594}
 }
 
 func (x *ServerPowerRequest) GetNode() string {
@@ -40338,7 +40456,7 @@ type ServerPowerResponse struct {
 
 func (x *ServerPowerResponse) Reset() {
 	*x = ServerPowerResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[594]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[595]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40350,7 +40468,7 @@ func (x *ServerPowerResponse) String() string {
 func (*ServerPowerResponse) ProtoMessage() {}
 
 func (x *ServerPowerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[594]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[595]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40363,7 +40481,7 @@ func (x *ServerPowerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerPowerResponse.ProtoReflect.Descriptor instead.
 func (*ServerPowerResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{594}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{595}
 }
 
 func (x *ServerPowerResponse) GetNode() string {
@@ -40388,7 +40506,7 @@ type ServerSettings struct {
 
 func (x *ServerSettings) Reset() {
 	*x = ServerSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[595]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[596]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40400,7 +40518,7 @@ func (x *ServerSettings) String() string {
 func (*ServerSettings) ProtoMessage() {}
 
 func (x *ServerSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[595]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[596]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40413,7 +40531,7 @@ func (x *ServerSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerSettings.ProtoReflect.Descriptor instead.
 func (*ServerSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{595}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{596}
 }
 
 func (x *ServerSettings) GetTimeServers() []string {
@@ -40472,7 +40590,7 @@ type UpsSettings struct {
 
 func (x *UpsSettings) Reset() {
 	*x = UpsSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[596]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[597]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40484,7 +40602,7 @@ func (x *UpsSettings) String() string {
 func (*UpsSettings) ProtoMessage() {}
 
 func (x *UpsSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[596]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[597]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40497,7 +40615,7 @@ func (x *UpsSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpsSettings.ProtoReflect.Descriptor instead.
 func (*UpsSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{596}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{597}
 }
 
 func (x *UpsSettings) GetAddress() string {
@@ -40543,7 +40661,7 @@ type UpsShowRequest struct {
 
 func (x *UpsShowRequest) Reset() {
 	*x = UpsShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[597]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[598]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40555,7 +40673,7 @@ func (x *UpsShowRequest) String() string {
 func (*UpsShowRequest) ProtoMessage() {}
 
 func (x *UpsShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[597]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[598]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40568,7 +40686,7 @@ func (x *UpsShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpsShowRequest.ProtoReflect.Descriptor instead.
 func (*UpsShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{597}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{598}
 }
 
 type UpsInfo struct {
@@ -40581,7 +40699,7 @@ type UpsInfo struct {
 
 func (x *UpsInfo) Reset() {
 	*x = UpsInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[598]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[599]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40593,7 +40711,7 @@ func (x *UpsInfo) String() string {
 func (*UpsInfo) ProtoMessage() {}
 
 func (x *UpsInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[598]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[599]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40606,7 +40724,7 @@ func (x *UpsInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpsInfo.ProtoReflect.Descriptor instead.
 func (*UpsInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{598}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{599}
 }
 
 func (x *UpsInfo) GetSettings() *UpsSettings {
@@ -40638,7 +40756,7 @@ type UpsReading struct {
 
 func (x *UpsReading) Reset() {
 	*x = UpsReading{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[599]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[600]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40650,7 +40768,7 @@ func (x *UpsReading) String() string {
 func (*UpsReading) ProtoMessage() {}
 
 func (x *UpsReading) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[599]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[600]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40663,7 +40781,7 @@ func (x *UpsReading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpsReading.ProtoReflect.Descriptor instead.
 func (*UpsReading) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{599}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{600}
 }
 
 func (x *UpsReading) GetNode() string {
@@ -40716,7 +40834,7 @@ type UpsRemoveRequest struct {
 
 func (x *UpsRemoveRequest) Reset() {
 	*x = UpsRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[600]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[601]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40728,7 +40846,7 @@ func (x *UpsRemoveRequest) String() string {
 func (*UpsRemoveRequest) ProtoMessage() {}
 
 func (x *UpsRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[600]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[601]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40741,7 +40859,7 @@ func (x *UpsRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpsRemoveRequest.ProtoReflect.Descriptor instead.
 func (*UpsRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{600}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{601}
 }
 
 type UpsRemoveResponse struct {
@@ -40752,7 +40870,7 @@ type UpsRemoveResponse struct {
 
 func (x *UpsRemoveResponse) Reset() {
 	*x = UpsRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[601]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[602]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40764,7 +40882,7 @@ func (x *UpsRemoveResponse) String() string {
 func (*UpsRemoveResponse) ProtoMessage() {}
 
 func (x *UpsRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[601]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[602]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40777,7 +40895,7 @@ func (x *UpsRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpsRemoveResponse.ProtoReflect.Descriptor instead.
 func (*UpsRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{601}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{602}
 }
 
 type ServerSettingsShowRequest struct {
@@ -40788,7 +40906,7 @@ type ServerSettingsShowRequest struct {
 
 func (x *ServerSettingsShowRequest) Reset() {
 	*x = ServerSettingsShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[602]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[603]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40800,7 +40918,7 @@ func (x *ServerSettingsShowRequest) String() string {
 func (*ServerSettingsShowRequest) ProtoMessage() {}
 
 func (x *ServerSettingsShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[602]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[603]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40813,7 +40931,7 @@ func (x *ServerSettingsShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerSettingsShowRequest.ProtoReflect.Descriptor instead.
 func (*ServerSettingsShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{602}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{603}
 }
 
 // ShownServerSettings are ServerSettings without the password.
@@ -40830,7 +40948,7 @@ type ShownServerSettings struct {
 
 func (x *ShownServerSettings) Reset() {
 	*x = ShownServerSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[603]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[604]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40842,7 +40960,7 @@ func (x *ShownServerSettings) String() string {
 func (*ShownServerSettings) ProtoMessage() {}
 
 func (x *ShownServerSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[603]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[604]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40855,7 +40973,7 @@ func (x *ShownServerSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShownServerSettings.ProtoReflect.Descriptor instead.
 func (*ShownServerSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{603}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{604}
 }
 
 func (x *ShownServerSettings) GetTimeServers() []string {
@@ -40903,7 +41021,7 @@ type ServerSettingsInfo struct {
 
 func (x *ServerSettingsInfo) Reset() {
 	*x = ServerSettingsInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[604]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[605]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40915,7 +41033,7 @@ func (x *ServerSettingsInfo) String() string {
 func (*ServerSettingsInfo) ProtoMessage() {}
 
 func (x *ServerSettingsInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[604]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[605]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40928,7 +41046,7 @@ func (x *ServerSettingsInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerSettingsInfo.ProtoReflect.Descriptor instead.
 func (*ServerSettingsInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{604}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{605}
 }
 
 func (x *ServerSettingsInfo) GetSettings() *ShownServerSettings {
@@ -40955,7 +41073,7 @@ type ServerSettingsTryRequest struct {
 
 func (x *ServerSettingsTryRequest) Reset() {
 	*x = ServerSettingsTryRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[605]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[606]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -40967,7 +41085,7 @@ func (x *ServerSettingsTryRequest) String() string {
 func (*ServerSettingsTryRequest) ProtoMessage() {}
 
 func (x *ServerSettingsTryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[605]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[606]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -40980,7 +41098,7 @@ func (x *ServerSettingsTryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerSettingsTryRequest.ProtoReflect.Descriptor instead.
 func (*ServerSettingsTryRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{605}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{606}
 }
 
 func (x *ServerSettingsTryRequest) GetSettings() *ServerSettings {
@@ -41005,7 +41123,7 @@ type ConsoleCertificateShowRequest struct {
 
 func (x *ConsoleCertificateShowRequest) Reset() {
 	*x = ConsoleCertificateShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[606]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[607]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41017,7 +41135,7 @@ func (x *ConsoleCertificateShowRequest) String() string {
 func (*ConsoleCertificateShowRequest) ProtoMessage() {}
 
 func (x *ConsoleCertificateShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[606]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[607]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41030,7 +41148,7 @@ func (x *ConsoleCertificateShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleCertificateShowRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleCertificateShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{606}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{607}
 }
 
 type ConsoleCertificateInfo struct {
@@ -41049,7 +41167,7 @@ type ConsoleCertificateInfo struct {
 
 func (x *ConsoleCertificateInfo) Reset() {
 	*x = ConsoleCertificateInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[607]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[608]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41061,7 +41179,7 @@ func (x *ConsoleCertificateInfo) String() string {
 func (*ConsoleCertificateInfo) ProtoMessage() {}
 
 func (x *ConsoleCertificateInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[607]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[608]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41074,7 +41192,7 @@ func (x *ConsoleCertificateInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleCertificateInfo.ProtoReflect.Descriptor instead.
 func (*ConsoleCertificateInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{607}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{608}
 }
 
 func (x *ConsoleCertificateInfo) GetNames() []string {
@@ -41144,7 +41262,7 @@ type ConsoleCertificateSetRequest struct {
 
 func (x *ConsoleCertificateSetRequest) Reset() {
 	*x = ConsoleCertificateSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[608]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[609]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41156,7 +41274,7 @@ func (x *ConsoleCertificateSetRequest) String() string {
 func (*ConsoleCertificateSetRequest) ProtoMessage() {}
 
 func (x *ConsoleCertificateSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[608]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[609]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41169,7 +41287,7 @@ func (x *ConsoleCertificateSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleCertificateSetRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleCertificateSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{608}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{609}
 }
 
 func (x *ConsoleCertificateSetRequest) GetFiles() [][]byte {
@@ -41195,7 +41313,7 @@ type ConsoleCertificateRequestRequest struct {
 
 func (x *ConsoleCertificateRequestRequest) Reset() {
 	*x = ConsoleCertificateRequestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[609]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[610]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41207,7 +41325,7 @@ func (x *ConsoleCertificateRequestRequest) String() string {
 func (*ConsoleCertificateRequestRequest) ProtoMessage() {}
 
 func (x *ConsoleCertificateRequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[609]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[610]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41220,7 +41338,7 @@ func (x *ConsoleCertificateRequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleCertificateRequestRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleCertificateRequestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{609}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{610}
 }
 
 func (x *ConsoleCertificateRequestRequest) GetNames() []string {
@@ -41242,7 +41360,7 @@ type ConsoleCertificateOrderRequest struct {
 
 func (x *ConsoleCertificateOrderRequest) Reset() {
 	*x = ConsoleCertificateOrderRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[610]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[611]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41254,7 +41372,7 @@ func (x *ConsoleCertificateOrderRequest) String() string {
 func (*ConsoleCertificateOrderRequest) ProtoMessage() {}
 
 func (x *ConsoleCertificateOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[610]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[611]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41267,7 +41385,7 @@ func (x *ConsoleCertificateOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleCertificateOrderRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleCertificateOrderRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{610}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{611}
 }
 
 func (x *ConsoleCertificateOrderRequest) GetNames() []string {
@@ -41306,7 +41424,7 @@ type ConsoleCertificateRemoveRequest struct {
 
 func (x *ConsoleCertificateRemoveRequest) Reset() {
 	*x = ConsoleCertificateRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[611]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[612]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41318,7 +41436,7 @@ func (x *ConsoleCertificateRemoveRequest) String() string {
 func (*ConsoleCertificateRemoveRequest) ProtoMessage() {}
 
 func (x *ConsoleCertificateRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[611]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[612]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41331,7 +41449,7 @@ func (x *ConsoleCertificateRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleCertificateRemoveRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleCertificateRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{611}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{612}
 }
 
 type AcmeRespondRequest struct {
@@ -41343,7 +41461,7 @@ type AcmeRespondRequest struct {
 
 func (x *AcmeRespondRequest) Reset() {
 	*x = AcmeRespondRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[612]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[613]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41355,7 +41473,7 @@ func (x *AcmeRespondRequest) String() string {
 func (*AcmeRespondRequest) ProtoMessage() {}
 
 func (x *AcmeRespondRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[612]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[613]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41368,7 +41486,7 @@ func (x *AcmeRespondRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeRespondRequest.ProtoReflect.Descriptor instead.
 func (*AcmeRespondRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{612}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{613}
 }
 
 func (x *AcmeRespondRequest) GetResponses() map[string]string {
@@ -41386,7 +41504,7 @@ type AcmeRespondResponse struct {
 
 func (x *AcmeRespondResponse) Reset() {
 	*x = AcmeRespondResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[613]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[614]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41398,7 +41516,7 @@ func (x *AcmeRespondResponse) String() string {
 func (*AcmeRespondResponse) ProtoMessage() {}
 
 func (x *AcmeRespondResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[613]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[614]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41411,7 +41529,7 @@ func (x *AcmeRespondResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeRespondResponse.ProtoReflect.Descriptor instead.
 func (*AcmeRespondResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{613}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{614}
 }
 
 type EstateEmpty struct {
@@ -41422,7 +41540,7 @@ type EstateEmpty struct {
 
 func (x *EstateEmpty) Reset() {
 	*x = EstateEmpty{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[614]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[615]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41434,7 +41552,7 @@ func (x *EstateEmpty) String() string {
 func (*EstateEmpty) ProtoMessage() {}
 
 func (x *EstateEmpty) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[614]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[615]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41447,7 +41565,7 @@ func (x *EstateEmpty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateEmpty.ProtoReflect.Descriptor instead.
 func (*EstateEmpty) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{614}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{615}
 }
 
 type EstateSourceSettings struct {
@@ -41465,7 +41583,7 @@ type EstateSourceSettings struct {
 
 func (x *EstateSourceSettings) Reset() {
 	*x = EstateSourceSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[615]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[616]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41477,7 +41595,7 @@ func (x *EstateSourceSettings) String() string {
 func (*EstateSourceSettings) ProtoMessage() {}
 
 func (x *EstateSourceSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[615]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[616]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41490,7 +41608,7 @@ func (x *EstateSourceSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateSourceSettings.ProtoReflect.Descriptor instead.
 func (*EstateSourceSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{615}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{616}
 }
 
 func (x *EstateSourceSettings) GetName() string {
@@ -41547,7 +41665,7 @@ type EstateSourceInfo struct {
 
 func (x *EstateSourceInfo) Reset() {
 	*x = EstateSourceInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[616]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[617]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41559,7 +41677,7 @@ func (x *EstateSourceInfo) String() string {
 func (*EstateSourceInfo) ProtoMessage() {}
 
 func (x *EstateSourceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[616]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[617]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41572,7 +41690,7 @@ func (x *EstateSourceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateSourceInfo.ProtoReflect.Descriptor instead.
 func (*EstateSourceInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{616}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{617}
 }
 
 func (x *EstateSourceInfo) GetName() string {
@@ -41612,7 +41730,7 @@ type EstateSourceRemoveRequest struct {
 
 func (x *EstateSourceRemoveRequest) Reset() {
 	*x = EstateSourceRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[617]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[618]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41624,7 +41742,7 @@ func (x *EstateSourceRemoveRequest) String() string {
 func (*EstateSourceRemoveRequest) ProtoMessage() {}
 
 func (x *EstateSourceRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[617]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[618]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41637,7 +41755,7 @@ func (x *EstateSourceRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateSourceRemoveRequest.ProtoReflect.Descriptor instead.
 func (*EstateSourceRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{617}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{618}
 }
 
 func (x *EstateSourceRemoveRequest) GetName() string {
@@ -41657,7 +41775,7 @@ type EstateInfo struct {
 
 func (x *EstateInfo) Reset() {
 	*x = EstateInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[618]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[619]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41669,7 +41787,7 @@ func (x *EstateInfo) String() string {
 func (*EstateInfo) ProtoMessage() {}
 
 func (x *EstateInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[618]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[619]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41682,7 +41800,7 @@ func (x *EstateInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateInfo.ProtoReflect.Descriptor instead.
 func (*EstateInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{618}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{619}
 }
 
 func (x *EstateInfo) GetSources() []*EstateSourceInfo {
@@ -41719,7 +41837,7 @@ type EstateImportInfo struct {
 
 func (x *EstateImportInfo) Reset() {
 	*x = EstateImportInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[619]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[620]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41731,7 +41849,7 @@ func (x *EstateImportInfo) String() string {
 func (*EstateImportInfo) ProtoMessage() {}
 
 func (x *EstateImportInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[619]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[620]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41744,7 +41862,7 @@ func (x *EstateImportInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateImportInfo.ProtoReflect.Descriptor instead.
 func (*EstateImportInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{619}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{620}
 }
 
 func (x *EstateImportInfo) GetSource() string {
@@ -41846,7 +41964,7 @@ type EstateItemInfo struct {
 
 func (x *EstateItemInfo) Reset() {
 	*x = EstateItemInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[620]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[621]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41858,7 +41976,7 @@ func (x *EstateItemInfo) String() string {
 func (*EstateItemInfo) ProtoMessage() {}
 
 func (x *EstateItemInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[620]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[621]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41871,7 +41989,7 @@ func (x *EstateItemInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateItemInfo.ProtoReflect.Descriptor instead.
 func (*EstateItemInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{620}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{621}
 }
 
 func (x *EstateItemInfo) GetId() string {
@@ -41933,7 +42051,7 @@ type EstateListRequest struct {
 
 func (x *EstateListRequest) Reset() {
 	*x = EstateListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[621]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[622]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41945,7 +42063,7 @@ func (x *EstateListRequest) String() string {
 func (*EstateListRequest) ProtoMessage() {}
 
 func (x *EstateListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[621]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[622]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -41958,7 +42076,7 @@ func (x *EstateListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateListRequest.ProtoReflect.Descriptor instead.
 func (*EstateListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{621}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{622}
 }
 
 func (x *EstateListRequest) GetSource() string {
@@ -41988,7 +42106,7 @@ type EstateListing struct {
 
 func (x *EstateListing) Reset() {
 	*x = EstateListing{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[622]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[623]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42000,7 +42118,7 @@ func (x *EstateListing) String() string {
 func (*EstateListing) ProtoMessage() {}
 
 func (x *EstateListing) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[622]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[623]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -42013,7 +42131,7 @@ func (x *EstateListing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateListing.ProtoReflect.Descriptor instead.
 func (*EstateListing) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{622}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{623}
 }
 
 func (x *EstateListing) GetSource() string {
@@ -42073,7 +42191,7 @@ type EstateVm struct {
 
 func (x *EstateVm) Reset() {
 	*x = EstateVm{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[623]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[624]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42085,7 +42203,7 @@ func (x *EstateVm) String() string {
 func (*EstateVm) ProtoMessage() {}
 
 func (x *EstateVm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[623]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[624]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -42098,7 +42216,7 @@ func (x *EstateVm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateVm.ProtoReflect.Descriptor instead.
 func (*EstateVm) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{623}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{624}
 }
 
 func (x *EstateVm) GetId() string {
@@ -42209,7 +42327,7 @@ type EstateFinding struct {
 
 func (x *EstateFinding) Reset() {
 	*x = EstateFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[624]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[625]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42221,7 +42339,7 @@ func (x *EstateFinding) String() string {
 func (*EstateFinding) ProtoMessage() {}
 
 func (x *EstateFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[624]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[625]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -42234,7 +42352,7 @@ func (x *EstateFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateFinding.ProtoReflect.Descriptor instead.
 func (*EstateFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{624}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{625}
 }
 
 func (x *EstateFinding) GetText() string {
@@ -42261,7 +42379,7 @@ type EstateNetwork struct {
 
 func (x *EstateNetwork) Reset() {
 	*x = EstateNetwork{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[625]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[626]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42273,7 +42391,7 @@ func (x *EstateNetwork) String() string {
 func (*EstateNetwork) ProtoMessage() {}
 
 func (x *EstateNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[625]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[626]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -42286,7 +42404,7 @@ func (x *EstateNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateNetwork.ProtoReflect.Descriptor instead.
 func (*EstateNetwork) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{625}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{626}
 }
 
 func (x *EstateNetwork) GetFrom() string {
@@ -42321,7 +42439,7 @@ type EstateChoice struct {
 
 func (x *EstateChoice) Reset() {
 	*x = EstateChoice{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[626]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[627]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42333,7 +42451,7 @@ func (x *EstateChoice) String() string {
 func (*EstateChoice) ProtoMessage() {}
 
 func (x *EstateChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[626]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[627]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -42346,7 +42464,7 @@ func (x *EstateChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateChoice.ProtoReflect.Descriptor instead.
 func (*EstateChoice) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{626}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{627}
 }
 
 func (x *EstateChoice) GetVm() string {
@@ -42424,7 +42542,7 @@ type EstateChooseRequest struct {
 
 func (x *EstateChooseRequest) Reset() {
 	*x = EstateChooseRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[627]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[628]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42436,7 +42554,7 @@ func (x *EstateChooseRequest) String() string {
 func (*EstateChooseRequest) ProtoMessage() {}
 
 func (x *EstateChooseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[627]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[628]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -42449,7 +42567,7 @@ func (x *EstateChooseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateChooseRequest.ProtoReflect.Descriptor instead.
 func (*EstateChooseRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{627}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{628}
 }
 
 func (x *EstateChooseRequest) GetSource() string {
@@ -42496,7 +42614,7 @@ type EstatePlan struct {
 
 func (x *EstatePlan) Reset() {
 	*x = EstatePlan{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[628]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[629]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42508,7 +42626,7 @@ func (x *EstatePlan) String() string {
 func (*EstatePlan) ProtoMessage() {}
 
 func (x *EstatePlan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[628]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[629]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -42521,7 +42639,7 @@ func (x *EstatePlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstatePlan.ProtoReflect.Descriptor instead.
 func (*EstatePlan) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{628}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{629}
 }
 
 func (x *EstatePlan) GetSource() string {
@@ -42589,7 +42707,7 @@ type EstateForecast struct {
 
 func (x *EstateForecast) Reset() {
 	*x = EstateForecast{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[629]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[630]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42601,7 +42719,7 @@ func (x *EstateForecast) String() string {
 func (*EstateForecast) ProtoMessage() {}
 
 func (x *EstateForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[629]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[630]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -42614,7 +42732,7 @@ func (x *EstateForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateForecast.ProtoReflect.Descriptor instead.
 func (*EstateForecast) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{629}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{630}
 }
 
 func (x *EstateForecast) GetVms() []*EstateItemInfo {
@@ -42684,7 +42802,7 @@ type EstateSpace struct {
 
 func (x *EstateSpace) Reset() {
 	*x = EstateSpace{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[630]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[631]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42696,7 +42814,7 @@ func (x *EstateSpace) String() string {
 func (*EstateSpace) ProtoMessage() {}
 
 func (x *EstateSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[630]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[631]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -42709,7 +42827,7 @@ func (x *EstateSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateSpace.ProtoReflect.Descriptor instead.
 func (*EstateSpace) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{630}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{631}
 }
 
 func (x *EstateSpace) GetVolume() string {
@@ -42742,7 +42860,7 @@ type EstateRequestsResponse struct {
 
 func (x *EstateRequestsResponse) Reset() {
 	*x = EstateRequestsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[631]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[632]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42754,7 +42872,7 @@ func (x *EstateRequestsResponse) String() string {
 func (*EstateRequestsResponse) ProtoMessage() {}
 
 func (x *EstateRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[631]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[632]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -42767,7 +42885,7 @@ func (x *EstateRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EstateRequestsResponse.ProtoReflect.Descriptor instead.
 func (*EstateRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{631}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{632}
 }
 
 func (x *EstateRequestsResponse) GetVms() []*VmImportRequest {
@@ -42790,7 +42908,7 @@ type SystemImage struct {
 
 func (x *SystemImage) Reset() {
 	*x = SystemImage{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[632]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[633]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42802,7 +42920,7 @@ func (x *SystemImage) String() string {
 func (*SystemImage) ProtoMessage() {}
 
 func (x *SystemImage) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[632]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[633]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -42815,7 +42933,7 @@ func (x *SystemImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SystemImage.ProtoReflect.Descriptor instead.
 func (*SystemImage) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{632}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{633}
 }
 
 func (x *SystemImage) GetId() string {
@@ -42856,7 +42974,7 @@ type ImageUploadBeginRequest struct {
 
 func (x *ImageUploadBeginRequest) Reset() {
 	*x = ImageUploadBeginRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[633]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[634]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42868,7 +42986,7 @@ func (x *ImageUploadBeginRequest) String() string {
 func (*ImageUploadBeginRequest) ProtoMessage() {}
 
 func (x *ImageUploadBeginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[633]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[634]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -42881,7 +42999,7 @@ func (x *ImageUploadBeginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageUploadBeginRequest.ProtoReflect.Descriptor instead.
 func (*ImageUploadBeginRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{633}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{634}
 }
 
 func (x *ImageUploadBeginRequest) GetSize() int64 {
@@ -42909,7 +43027,7 @@ type ImageUploadWriteRequest struct {
 
 func (x *ImageUploadWriteRequest) Reset() {
 	*x = ImageUploadWriteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[634]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[635]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42921,7 +43039,7 @@ func (x *ImageUploadWriteRequest) String() string {
 func (*ImageUploadWriteRequest) ProtoMessage() {}
 
 func (x *ImageUploadWriteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[634]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[635]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -42934,7 +43052,7 @@ func (x *ImageUploadWriteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageUploadWriteRequest.ProtoReflect.Descriptor instead.
 func (*ImageUploadWriteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{634}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{635}
 }
 
 func (x *ImageUploadWriteRequest) GetId() string {
@@ -42967,7 +43085,7 @@ type ImageUploadFinishRequest struct {
 
 func (x *ImageUploadFinishRequest) Reset() {
 	*x = ImageUploadFinishRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[635]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[636]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42979,7 +43097,7 @@ func (x *ImageUploadFinishRequest) String() string {
 func (*ImageUploadFinishRequest) ProtoMessage() {}
 
 func (x *ImageUploadFinishRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[635]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[636]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -42992,7 +43110,7 @@ func (x *ImageUploadFinishRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageUploadFinishRequest.ProtoReflect.Descriptor instead.
 func (*ImageUploadFinishRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{635}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{636}
 }
 
 func (x *ImageUploadFinishRequest) GetId() string {
@@ -43010,7 +43128,7 @@ type ImageUploadShowRequest struct {
 
 func (x *ImageUploadShowRequest) Reset() {
 	*x = ImageUploadShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[636]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[637]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43022,7 +43140,7 @@ func (x *ImageUploadShowRequest) String() string {
 func (*ImageUploadShowRequest) ProtoMessage() {}
 
 func (x *ImageUploadShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[636]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[637]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -43035,7 +43153,7 @@ func (x *ImageUploadShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageUploadShowRequest.ProtoReflect.Descriptor instead.
 func (*ImageUploadShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{636}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{637}
 }
 
 type ImageUpload struct {
@@ -43051,7 +43169,7 @@ type ImageUpload struct {
 
 func (x *ImageUpload) Reset() {
 	*x = ImageUpload{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[637]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[638]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43063,7 +43181,7 @@ func (x *ImageUpload) String() string {
 func (*ImageUpload) ProtoMessage() {}
 
 func (x *ImageUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[637]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[638]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -43076,7 +43194,7 @@ func (x *ImageUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageUpload.ProtoReflect.Descriptor instead.
 func (*ImageUpload) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{637}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{638}
 }
 
 func (x *ImageUpload) GetId() string {
@@ -43125,7 +43243,7 @@ type ProbeGuestRequest struct {
 
 func (x *ProbeGuestRequest) Reset() {
 	*x = ProbeGuestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[638]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[639]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43137,7 +43255,7 @@ func (x *ProbeGuestRequest) String() string {
 func (*ProbeGuestRequest) ProtoMessage() {}
 
 func (x *ProbeGuestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[638]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[639]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -43150,7 +43268,7 @@ func (x *ProbeGuestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeGuestRequest.ProtoReflect.Descriptor instead.
 func (*ProbeGuestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{638}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{639}
 }
 
 func (x *ProbeGuestRequest) GetMachineType() string {
@@ -43183,7 +43301,7 @@ type ProbeGuestResponse struct {
 
 func (x *ProbeGuestResponse) Reset() {
 	*x = ProbeGuestResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[639]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[640]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43195,7 +43313,7 @@ func (x *ProbeGuestResponse) String() string {
 func (*ProbeGuestResponse) ProtoMessage() {}
 
 func (x *ProbeGuestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[639]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[640]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -43208,7 +43326,7 @@ func (x *ProbeGuestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeGuestResponse.ProtoReflect.Descriptor instead.
 func (*ProbeGuestResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{639}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{640}
 }
 
 func (x *ProbeGuestResponse) GetStream() []byte {
@@ -43227,7 +43345,7 @@ type BootDiskListRequest struct {
 
 func (x *BootDiskListRequest) Reset() {
 	*x = BootDiskListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[640]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[641]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43239,7 +43357,7 @@ func (x *BootDiskListRequest) String() string {
 func (*BootDiskListRequest) ProtoMessage() {}
 
 func (x *BootDiskListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[640]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[641]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -43252,7 +43370,7 @@ func (x *BootDiskListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BootDiskListRequest.ProtoReflect.Descriptor instead.
 func (*BootDiskListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{640}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{641}
 }
 
 func (x *BootDiskListRequest) GetNode() string {
@@ -43273,7 +43391,7 @@ type BootDisks struct {
 
 func (x *BootDisks) Reset() {
 	*x = BootDisks{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[641]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[642]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43285,7 +43403,7 @@ func (x *BootDisks) String() string {
 func (*BootDisks) ProtoMessage() {}
 
 func (x *BootDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[641]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[642]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -43298,7 +43416,7 @@ func (x *BootDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BootDisks.ProtoReflect.Descriptor instead.
 func (*BootDisks) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{641}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{642}
 }
 
 func (x *BootDisks) GetNode() string {
@@ -43336,7 +43454,7 @@ type BootDisk struct {
 
 func (x *BootDisk) Reset() {
 	*x = BootDisk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[642]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[643]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43348,7 +43466,7 @@ func (x *BootDisk) String() string {
 func (*BootDisk) ProtoMessage() {}
 
 func (x *BootDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[642]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[643]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -43361,7 +43479,7 @@ func (x *BootDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BootDisk.ProtoReflect.Descriptor instead.
 func (*BootDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{642}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{643}
 }
 
 func (x *BootDisk) GetPath() string {
@@ -43422,7 +43540,7 @@ type OtherDisk struct {
 
 func (x *OtherDisk) Reset() {
 	*x = OtherDisk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[643]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[644]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43434,7 +43552,7 @@ func (x *OtherDisk) String() string {
 func (*OtherDisk) ProtoMessage() {}
 
 func (x *OtherDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[643]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[644]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -43447,7 +43565,7 @@ func (x *OtherDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OtherDisk.ProtoReflect.Descriptor instead.
 func (*OtherDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{643}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{644}
 }
 
 func (x *OtherDisk) GetPath() string {
@@ -43518,7 +43636,7 @@ type BootDiskAddRequest struct {
 
 func (x *BootDiskAddRequest) Reset() {
 	*x = BootDiskAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[644]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[645]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43530,7 +43648,7 @@ func (x *BootDiskAddRequest) String() string {
 func (*BootDiskAddRequest) ProtoMessage() {}
 
 func (x *BootDiskAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[644]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[645]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -43543,7 +43661,7 @@ func (x *BootDiskAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BootDiskAddRequest.ProtoReflect.Descriptor instead.
 func (*BootDiskAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{644}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{645}
 }
 
 func (x *BootDiskAddRequest) GetNode() string {
@@ -43584,7 +43702,7 @@ type BootDiskDropRequest struct {
 
 func (x *BootDiskDropRequest) Reset() {
 	*x = BootDiskDropRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[645]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[646]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43596,7 +43714,7 @@ func (x *BootDiskDropRequest) String() string {
 func (*BootDiskDropRequest) ProtoMessage() {}
 
 func (x *BootDiskDropRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[645]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[646]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -43609,7 +43727,7 @@ func (x *BootDiskDropRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BootDiskDropRequest.ProtoReflect.Descriptor instead.
 func (*BootDiskDropRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{645}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{646}
 }
 
 func (x *BootDiskDropRequest) GetNode() string {
@@ -45288,15 +45406,22 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\vNodeVerdict\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12.\n" +
-	"\tcoded_why\x18\xba\x17 \x01(\v2\x10.quorate.MessageR\bcodedWhy\"1\n" +
+	"\tcoded_why\x18\xba\x17 \x01(\v2\x10.quorate.MessageR\bcodedWhy\"\x9c\x01\n" +
 	"\vPlanRequest\x12\"\n" +
-	"\x04lost\x18\x01 \x03(\tB\x0e\x80\xb5\x18\x02\xa8\xb6\x18\x80\b\xb0\xb6\x18\xe8\aR\x04lost\"\x96\x02\n" +
+	"\x04lost\x18\x01 \x03(\tB\x0e\x80\xb5\x18\x02\xa8\xb6\x18\x80\b\xb0\xb6\x18\xe8\aR\x04lost\x12'\n" +
+	"\bnetworks\x18\x849 \x03(\tB\n" +
+	"\xa8\xb6\x18\x80\b\xb0\xb6\x18\xe8\aR\bnetworks\x12\"\n" +
+	"\fall_networks\x18\x859 \x01(\bR\vallNetworks\x12\x1c\n" +
+	"\toutage_ms\x18\x869 \x01(\x03R\boutageMs\"\xe1\x02\n" +
 	"\fPlanResponse\x12.\n" +
 	"\x05items\x18\x01 \x03(\v2\x18.quorate.api.v1.PlanItemR\x05items\x12\x16\n" +
 	"\x06quorum\x18\x02 \x01(\tR\x06quorum\x124\n" +
 	"\fcoded_quorum\x18\xba\x17 \x01(\v2\x10.quorate.MessageR\vcodedQuorum\x12$\n" +
 	"\rfailover_wait\x18\xa08 \x01(\tR\ffailoverWait\x12A\n" +
-	"\x13coded_failover_wait\x18\xa18 \x01(\v2\x10.quorate.MessageR\x11codedFailoverWait:\x1fҵ\x18\x1bitems quorum failover_wait?\"\xaa\x01\n" +
+	"\x13coded_failover_wait\x18\xa18 \x01(\v2\x10.quorate.MessageR\x11codedFailoverWait\x12\x15\n" +
+	"\x05notes\x18\x849 \x03(\tR\x05notes\x122\n" +
+	"\vcoded_notes\x18\x859 \x03(\v2\x10.quorate.MessageR\n" +
+	"codedNotes:\x1fҵ\x18\x1bitems quorum failover_wait?\"\xc5\x01\n" +
 	"\bPlanItem\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
@@ -45304,7 +45429,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x02to\x18\x04 \x01(\tR\x02to\x12\x10\n" +
 	"\x03why\x18\x05 \x01(\tR\x03why\x12.\n" +
 	"\tcoded_why\x18\xbd\x17 \x01(\v2\x10.quorate.MessageR\bcodedWhy\x12\x10\n" +
-	"\x03off\x18\x06 \x01(\bR\x03off\"\xc0\x01\n" +
+	"\x03off\x18\x06 \x01(\bR\x03off\x12\x19\n" +
+	"\aoutcome\x18\x849 \x01(\tR\aoutcome\"\xc0\x01\n" +
 	"\x12VirtualNetworkInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06bridge\x18\x02 \x01(\tR\x06bridge\x128\n" +
@@ -45712,7 +45838,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
 	"\x04host\x18\x03 \x01(\tR\x04host\x12\x14\n" +
-	"\x05share\x18n \x01(\tR\x05share\"\x9b\v\n" +
+	"\x05share\x18n \x01(\tR\x05share\"\xd0\v\n" +
 	"\bNodeInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -45753,7 +45879,12 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"cpus_given\x18\xd3\x0f \x01(\x04R\tcpusGiven\x122\n" +
 	"\x05image\x18\xe0\x12 \x01(\v2\x1b.quorate.api.v1.SystemImageR\x05image\x12C\n" +
-	"\x0eprevious_image\x18\xe1\x12 \x01(\v2\x1b.quorate.api.v1.SystemImageR\rpreviousImage:\xea\x01ҵ\x181name state reason vote address coordinates groupsڵ\x18\xb0\x01* id epoch addresses version accelerator accelerator_note memory_mib cpus cpu_model site drain? returning? quarantined_until_ms? watchdog? down_since_ms? image? previous_image?\"o\n" +
+	"\x0eprevious_image\x18\xe1\x12 \x01(\v2\x1b.quorate.api.v1.SystemImageR\rpreviousImage\x12-\n" +
+	"\x04wait\x18\x849 \x01(\v2\x18.quorate.api.v1.NodeWaitR\x04wait:\xf0\x01ҵ\x181name state reason vote address coordinates groupsڵ\x18\xb6\x01* id epoch addresses version accelerator accelerator_note memory_mib cpus cpu_model site drain? returning? quarantined_until_ms? watchdog? down_since_ms? image? previous_image? wait?\"s\n" +
+	"\bNodeWait\x12\x14\n" +
+	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x19\n" +
+	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12\x19\n" +
+	"\buntil_ms\x18\x03 \x01(\x03R\auntilMs:\x1bҵ\x18\x17cause since_ms until_ms\"o\n" +
 	"\fWatchdogInfo\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x1d\n" +
 	"\n" +
@@ -47833,7 +47964,7 @@ func file_cluster_api_apipb_api_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_api_apipb_api_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 660)
+var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 661)
 var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(Effect)(0),                              // 0: quorate.api.v1.Effect
 	(*ObjectInfo)(nil),                       // 1: quorate.api.v1.ObjectInfo
@@ -48204,334 +48335,335 @@ var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*Vote)(nil),                             // 366: quorate.api.v1.Vote
 	(*Witness)(nil),                          // 367: quorate.api.v1.Witness
 	(*NodeInfo)(nil),                         // 368: quorate.api.v1.NodeInfo
-	(*WatchdogInfo)(nil),                     // 369: quorate.api.v1.WatchdogInfo
-	(*DiskInfo)(nil),                         // 370: quorate.api.v1.DiskInfo
-	(*VolumeInfo)(nil),                       // 371: quorate.api.v1.VolumeInfo
-	(*VolumeUnmapInfo)(nil),                  // 372: quorate.api.v1.VolumeUnmapInfo
-	(*VolumeOnNode)(nil),                     // 373: quorate.api.v1.VolumeOnNode
-	(*PauseCount)(nil),                       // 374: quorate.api.v1.PauseCount
-	(*GroupInfo)(nil),                        // 375: quorate.api.v1.GroupInfo
-	(*WatchInfo)(nil),                        // 376: quorate.api.v1.WatchInfo
-	(*WatchItem)(nil),                        // 377: quorate.api.v1.WatchItem
-	(*ResourceInfo)(nil),                     // 378: quorate.api.v1.ResourceInfo
-	(*GroupCreateRequest)(nil),               // 379: quorate.api.v1.GroupCreateRequest
-	(*GroupCreateResponse)(nil),              // 380: quorate.api.v1.GroupCreateResponse
-	(*GroupMoveRequest)(nil),                 // 381: quorate.api.v1.GroupMoveRequest
-	(*GroupMoveResponse)(nil),                // 382: quorate.api.v1.GroupMoveResponse
-	(*ResourceSetRequest)(nil),               // 383: quorate.api.v1.ResourceSetRequest
-	(*Needs)(nil),                            // 384: quorate.api.v1.Needs
-	(*ResourceSetResponse)(nil),              // 385: quorate.api.v1.ResourceSetResponse
-	(*ResourceRemoveRequest)(nil),            // 386: quorate.api.v1.ResourceRemoveRequest
-	(*ResourceRemoveResponse)(nil),           // 387: quorate.api.v1.ResourceRemoveResponse
-	(*PolicyInfo)(nil),                       // 388: quorate.api.v1.PolicyInfo
-	(*PlacementSetRequest)(nil),              // 389: quorate.api.v1.PlacementSetRequest
-	(*PlacementShowRequest)(nil),             // 390: quorate.api.v1.PlacementShowRequest
-	(*PlacementInfo)(nil),                    // 391: quorate.api.v1.PlacementInfo
-	(*RoomInfo)(nil),                         // 392: quorate.api.v1.RoomInfo
-	(*ShortageInfo)(nil),                     // 393: quorate.api.v1.ShortageInfo
-	(*FailoverListRequest)(nil),              // 394: quorate.api.v1.FailoverListRequest
-	(*FailoverListResponse)(nil),             // 395: quorate.api.v1.FailoverListResponse
-	(*FailoverInfo)(nil),                     // 396: quorate.api.v1.FailoverInfo
-	(*FailoverProofInfo)(nil),                // 397: quorate.api.v1.FailoverProofInfo
-	(*FailoverGroupInfo)(nil),                // 398: quorate.api.v1.FailoverGroupInfo
-	(*FailoverPartInfo)(nil),                 // 399: quorate.api.v1.FailoverPartInfo
-	(*RuleInfo)(nil),                         // 400: quorate.api.v1.RuleInfo
-	(*Profile)(nil),                          // 401: quorate.api.v1.Profile
-	(*QuorumSetRequest)(nil),                 // 402: quorate.api.v1.QuorumSetRequest
-	(*QuorumForceRequest)(nil),               // 403: quorate.api.v1.QuorumForceRequest
-	(*QuorumForceResponse)(nil),              // 404: quorate.api.v1.QuorumForceResponse
-	(*QuorumSetResponse)(nil),                // 405: quorate.api.v1.QuorumSetResponse
-	(*DiskAddRequest)(nil),                   // 406: quorate.api.v1.DiskAddRequest
-	(*DiskAddResponse)(nil),                  // 407: quorate.api.v1.DiskAddResponse
-	(*CsvEnableRequest)(nil),                 // 408: quorate.api.v1.CsvEnableRequest
-	(*CsvEnableResponse)(nil),                // 409: quorate.api.v1.CsvEnableResponse
-	(*CsvAddRequest)(nil),                    // 410: quorate.api.v1.CsvAddRequest
-	(*CsvAddResponse)(nil),                   // 411: quorate.api.v1.CsvAddResponse
-	(*CsvCheckRequest)(nil),                  // 412: quorate.api.v1.CsvCheckRequest
-	(*CsvCheckResponse)(nil),                 // 413: quorate.api.v1.CsvCheckResponse
-	(*VolumeFinding)(nil),                    // 414: quorate.api.v1.VolumeFinding
-	(*CsvMaintenanceRequest)(nil),            // 415: quorate.api.v1.CsvMaintenanceRequest
-	(*CsvMaintenanceResponse)(nil),           // 416: quorate.api.v1.CsvMaintenanceResponse
-	(*CsvSetRequest)(nil),                    // 417: quorate.api.v1.CsvSetRequest
-	(*CsvSetResponse)(nil),                   // 418: quorate.api.v1.CsvSetResponse
-	(*CsvUnmapRequest)(nil),                  // 419: quorate.api.v1.CsvUnmapRequest
-	(*CsvUnmapResponse)(nil),                 // 420: quorate.api.v1.CsvUnmapResponse
-	(*TestUnmapRequest)(nil),                 // 421: quorate.api.v1.TestUnmapRequest
-	(*TestUnmapResponse)(nil),                // 422: quorate.api.v1.TestUnmapResponse
-	(*CsvRemoveRequest)(nil),                 // 423: quorate.api.v1.CsvRemoveRequest
-	(*CsvRemoveResponse)(nil),                // 424: quorate.api.v1.CsvRemoveResponse
-	(*AnswerDirectoryRequest)(nil),           // 425: quorate.api.v1.AnswerDirectoryRequest
-	(*AnswerDirectoryResponse)(nil),          // 426: quorate.api.v1.AnswerDirectoryResponse
-	(*GrowVolumeRequest)(nil),                // 427: quorate.api.v1.GrowVolumeRequest
-	(*GrowVolumeResponse)(nil),               // 428: quorate.api.v1.GrowVolumeResponse
-	(*CsvTrafficRequest)(nil),                // 429: quorate.api.v1.CsvTrafficRequest
-	(*CsvTrafficResponse)(nil),               // 430: quorate.api.v1.CsvTrafficResponse
-	(*VolumeTraffic)(nil),                    // 431: quorate.api.v1.VolumeTraffic
-	(*CsvGrowRequest)(nil),                   // 432: quorate.api.v1.CsvGrowRequest
-	(*CsvGrowResponse)(nil),                  // 433: quorate.api.v1.CsvGrowResponse
-	(*CsvMoveRequest)(nil),                   // 434: quorate.api.v1.CsvMoveRequest
-	(*CsvMoveResponse)(nil),                  // 435: quorate.api.v1.CsvMoveResponse
-	(*VmCreateRequest)(nil),                  // 436: quorate.api.v1.VmCreateRequest
-	(*CloudInit)(nil),                        // 437: quorate.api.v1.CloudInit
-	(*VmHardware)(nil),                       // 438: quorate.api.v1.VmHardware
-	(*VmCreateResponse)(nil),                 // 439: quorate.api.v1.VmCreateResponse
-	(*VmImportRequest)(nil),                  // 440: quorate.api.v1.VmImportRequest
-	(*ImportNetwork)(nil),                    // 441: quorate.api.v1.ImportNetwork
-	(*VmImportResponse)(nil),                 // 442: quorate.api.v1.VmImportResponse
-	(*ImportedDisk)(nil),                     // 443: quorate.api.v1.ImportedDisk
-	(*ImportedCard)(nil),                     // 444: quorate.api.v1.ImportedCard
-	(*VmCreateProgressRequest)(nil),          // 445: quorate.api.v1.VmCreateProgressRequest
-	(*VmCreateProgressResponse)(nil),         // 446: quorate.api.v1.VmCreateProgressResponse
-	(*VmAddRequest)(nil),                     // 447: quorate.api.v1.VmAddRequest
-	(*VmAddResponse)(nil),                    // 448: quorate.api.v1.VmAddResponse
-	(*VmRemoveRequest)(nil),                  // 449: quorate.api.v1.VmRemoveRequest
-	(*VmRemoveResponse)(nil),                 // 450: quorate.api.v1.VmRemoveResponse
-	(*VmDeleteRequest)(nil),                  // 451: quorate.api.v1.VmDeleteRequest
-	(*VmDeleteResponse)(nil),                 // 452: quorate.api.v1.VmDeleteResponse
-	(*VmCloneRequest)(nil),                   // 453: quorate.api.v1.VmCloneRequest
-	(*VmCloneResponse)(nil),                  // 454: quorate.api.v1.VmCloneResponse
-	(*VmTemplateRequest)(nil),                // 455: quorate.api.v1.VmTemplateRequest
-	(*VmTemplateResponse)(nil),               // 456: quorate.api.v1.VmTemplateResponse
-	(*VmRenameRequest)(nil),                  // 457: quorate.api.v1.VmRenameRequest
-	(*VmRenameResponse)(nil),                 // 458: quorate.api.v1.VmRenameResponse
-	(*StartPlace)(nil),                       // 459: quorate.api.v1.StartPlace
-	(*VmStartRequest)(nil),                   // 460: quorate.api.v1.VmStartRequest
-	(*VmStartResponse)(nil),                  // 461: quorate.api.v1.VmStartResponse
-	(*VmControlRequest)(nil),                 // 462: quorate.api.v1.VmControlRequest
-	(*VmControlResponse)(nil),                // 463: quorate.api.v1.VmControlResponse
-	(*GuestDetails)(nil),                     // 464: quorate.api.v1.GuestDetails
-	(*VmStopRequest)(nil),                    // 465: quorate.api.v1.VmStopRequest
-	(*VmStopResponse)(nil),                   // 466: quorate.api.v1.VmStopResponse
-	(*VmSaveRequest)(nil),                    // 467: quorate.api.v1.VmSaveRequest
-	(*VmSaveResponse)(nil),                   // 468: quorate.api.v1.VmSaveResponse
-	(*PeerInfo)(nil),                         // 469: quorate.api.v1.PeerInfo
-	(*PeerEnrollRequest)(nil),                // 470: quorate.api.v1.PeerEnrollRequest
-	(*PeerEnrollResponse)(nil),               // 471: quorate.api.v1.PeerEnrollResponse
-	(*PeerAddRequest)(nil),                   // 472: quorate.api.v1.PeerAddRequest
-	(*PeerSetRequest)(nil),                   // 473: quorate.api.v1.PeerSetRequest
-	(*PeerRequest)(nil),                      // 474: quorate.api.v1.PeerRequest
-	(*ReplicaInfo)(nil),                      // 475: quorate.api.v1.ReplicaInfo
-	(*ReplicaListRequest)(nil),               // 476: quorate.api.v1.ReplicaListRequest
-	(*ReplicaListResponse)(nil),              // 477: quorate.api.v1.ReplicaListResponse
-	(*ReplicaRequest)(nil),                   // 478: quorate.api.v1.ReplicaRequest
-	(*ReplicaPointInfo)(nil),                 // 479: quorate.api.v1.ReplicaPointInfo
-	(*ReplicaPointsResponse)(nil),            // 480: quorate.api.v1.ReplicaPointsResponse
-	(*ReplicaEnableRequest)(nil),             // 481: quorate.api.v1.ReplicaEnableRequest
-	(*ReplicaFailoverRequest)(nil),           // 482: quorate.api.v1.ReplicaFailoverRequest
-	(*ReplicaFailoverCheckResponse)(nil),     // 483: quorate.api.v1.ReplicaFailoverCheckResponse
-	(*FailoverNote)(nil),                     // 484: quorate.api.v1.FailoverNote
-	(*ReplicaTestRequest)(nil),               // 485: quorate.api.v1.ReplicaTestRequest
-	(*ReplicaUpdate)(nil),                    // 486: quorate.api.v1.ReplicaUpdate
-	(*CheckpointInfo)(nil),                   // 487: quorate.api.v1.CheckpointInfo
-	(*CheckpointListRequest)(nil),            // 488: quorate.api.v1.CheckpointListRequest
-	(*CheckpointListResponse)(nil),           // 489: quorate.api.v1.CheckpointListResponse
-	(*CheckpointCreateRequest)(nil),          // 490: quorate.api.v1.CheckpointCreateRequest
-	(*CheckpointRevertRequest)(nil),          // 491: quorate.api.v1.CheckpointRevertRequest
-	(*CheckpointRevertResponse)(nil),         // 492: quorate.api.v1.CheckpointRevertResponse
-	(*CheckpointDeleteRequest)(nil),          // 493: quorate.api.v1.CheckpointDeleteRequest
-	(*CheckpointDeleteResponse)(nil),         // 494: quorate.api.v1.CheckpointDeleteResponse
-	(*VmDiscardStateRequest)(nil),            // 495: quorate.api.v1.VmDiscardStateRequest
-	(*VmDiscardStateResponse)(nil),           // 496: quorate.api.v1.VmDiscardStateResponse
-	(*VmMoveRequest)(nil),                    // 497: quorate.api.v1.VmMoveRequest
-	(*VmMoveResponse)(nil),                   // 498: quorate.api.v1.VmMoveResponse
-	(*VmMediumRequest)(nil),                  // 499: quorate.api.v1.VmMediumRequest
-	(*VmMediumResponse)(nil),                 // 500: quorate.api.v1.VmMediumResponse
-	(*VmChangeRequest)(nil),                  // 501: quorate.api.v1.VmChangeRequest
-	(*VmSet)(nil),                            // 502: quorate.api.v1.VmSet
-	(*VmSetHardware)(nil),                    // 503: quorate.api.v1.VmSetHardware
-	(*SecureBootCertificates)(nil),           // 504: quorate.api.v1.SecureBootCertificates
-	(*VmTags)(nil),                           // 505: quorate.api.v1.VmTags
-	(*VmDiskAdd)(nil),                        // 506: quorate.api.v1.VmDiskAdd
-	(*VmDiskSet)(nil),                        // 507: quorate.api.v1.VmDiskSet
-	(*VmDiskGrow)(nil),                       // 508: quorate.api.v1.VmDiskGrow
-	(*VmDiskRemove)(nil),                     // 509: quorate.api.v1.VmDiskRemove
-	(*VmCardAdd)(nil),                        // 510: quorate.api.v1.VmCardAdd
-	(*VmCardSet)(nil),                        // 511: quorate.api.v1.VmCardSet
-	(*VmCardRemove)(nil),                     // 512: quorate.api.v1.VmCardRemove
-	(*VmChangeResponse)(nil),                 // 513: quorate.api.v1.VmChangeResponse
-	(*VmDifference)(nil),                     // 514: quorate.api.v1.VmDifference
-	(*VmDiskInfo)(nil),                       // 515: quorate.api.v1.VmDiskInfo
-	(*VmCardInfo)(nil),                       // 516: quorate.api.v1.VmCardInfo
-	(*MediumInfo)(nil),                       // 517: quorate.api.v1.MediumInfo
-	(*MediaAddRequest)(nil),                  // 518: quorate.api.v1.MediaAddRequest
-	(*MediumStart)(nil),                      // 519: quorate.api.v1.MediumStart
-	(*MediumEnd)(nil),                        // 520: quorate.api.v1.MediumEnd
-	(*MediaAddResponse)(nil),                 // 521: quorate.api.v1.MediaAddResponse
-	(*UploadInfo)(nil),                       // 522: quorate.api.v1.UploadInfo
-	(*UploadWriteRequest)(nil),               // 523: quorate.api.v1.UploadWriteRequest
-	(*UploadFinishRequest)(nil),              // 524: quorate.api.v1.UploadFinishRequest
-	(*UploadListRequest)(nil),                // 525: quorate.api.v1.UploadListRequest
-	(*UploadListResponse)(nil),               // 526: quorate.api.v1.UploadListResponse
-	(*UploadCancelRequest)(nil),              // 527: quorate.api.v1.UploadCancelRequest
-	(*UploadCancelResponse)(nil),             // 528: quorate.api.v1.UploadCancelResponse
-	(*MediaListRequest)(nil),                 // 529: quorate.api.v1.MediaListRequest
-	(*MediaListResponse)(nil),                // 530: quorate.api.v1.MediaListResponse
-	(*MediaRemoveRequest)(nil),               // 531: quorate.api.v1.MediaRemoveRequest
-	(*MediaRemoveResponse)(nil),              // 532: quorate.api.v1.MediaRemoveResponse
-	(*VmScreenshotRequest)(nil),              // 533: quorate.api.v1.VmScreenshotRequest
-	(*VmScreenshotResponse)(nil),             // 534: quorate.api.v1.VmScreenshotResponse
-	(*VmSendKeysRequest)(nil),                // 535: quorate.api.v1.VmSendKeysRequest
-	(*VmSendKeysResponse)(nil),               // 536: quorate.api.v1.VmSendKeysResponse
-	(*VmShowRequest)(nil),                    // 537: quorate.api.v1.VmShowRequest
-	(*VmShowResponse)(nil),                   // 538: quorate.api.v1.VmShowResponse
-	(*Chunk)(nil),                            // 539: quorate.api.v1.Chunk
-	(*QuickMigrateRequest)(nil),              // 540: quorate.api.v1.QuickMigrateRequest
-	(*LiveMigrateRequest)(nil),               // 541: quorate.api.v1.LiveMigrateRequest
-	(*MigrationOptions)(nil),                 // 542: quorate.api.v1.MigrationOptions
-	(*MigrationFactsRequest)(nil),            // 543: quorate.api.v1.MigrationFactsRequest
-	(*MigrationFactsResponse)(nil),           // 544: quorate.api.v1.MigrationFactsResponse
-	(*CpuVerdict)(nil),                       // 545: quorate.api.v1.CpuVerdict
-	(*MigrationCheckRequest)(nil),            // 546: quorate.api.v1.MigrationCheckRequest
-	(*MigrationCheckResponse)(nil),           // 547: quorate.api.v1.MigrationCheckResponse
-	(*MigrationFinding)(nil),                 // 548: quorate.api.v1.MigrationFinding
-	(*MigrationListRequest)(nil),             // 549: quorate.api.v1.MigrationListRequest
-	(*MigrationListResponse)(nil),            // 550: quorate.api.v1.MigrationListResponse
-	(*MigrationCancelRequest)(nil),           // 551: quorate.api.v1.MigrationCancelRequest
-	(*MigrationCancelResponse)(nil),          // 552: quorate.api.v1.MigrationCancelResponse
-	(*MigrationSettings)(nil),                // 553: quorate.api.v1.MigrationSettings
-	(*MigrationSetRequest)(nil),              // 554: quorate.api.v1.MigrationSetRequest
-	(*MigrationSetResponse)(nil),             // 555: quorate.api.v1.MigrationSetResponse
-	(*MigrationUpdate)(nil),                  // 556: quorate.api.v1.MigrationUpdate
-	(*EventAddRequest)(nil),                  // 557: quorate.api.v1.EventAddRequest
-	(*EventAddResponse)(nil),                 // 558: quorate.api.v1.EventAddResponse
-	(*LogCollectRequest)(nil),                // 559: quorate.api.v1.LogCollectRequest
-	(*LogPiece)(nil),                         // 560: quorate.api.v1.LogPiece
-	(*EventsRequest)(nil),                    // 561: quorate.api.v1.EventsRequest
-	(*Event)(nil),                            // 562: quorate.api.v1.Event
-	(*CheckpointRevertCheckResponse)(nil),    // 563: quorate.api.v1.CheckpointRevertCheckResponse
-	(*TrashEntry)(nil),                       // 564: quorate.api.v1.TrashEntry
-	(*TrashListRequest)(nil),                 // 565: quorate.api.v1.TrashListRequest
-	(*TrashListResponse)(nil),                // 566: quorate.api.v1.TrashListResponse
-	(*TrashRestoreRequest)(nil),              // 567: quorate.api.v1.TrashRestoreRequest
-	(*TrashRestoreResponse)(nil),             // 568: quorate.api.v1.TrashRestoreResponse
-	(*TrashEmptyRequest)(nil),                // 569: quorate.api.v1.TrashEmptyRequest
-	(*TrashEmptyResponse)(nil),               // 570: quorate.api.v1.TrashEmptyResponse
-	(*TrashSetRequest)(nil),                  // 571: quorate.api.v1.TrashSetRequest
-	(*TrashSetResponse)(nil),                 // 572: quorate.api.v1.TrashSetResponse
-	(*OwnerConfirmRequest)(nil),              // 573: quorate.api.v1.OwnerConfirmRequest
-	(*OwnerConfirmResponse)(nil),             // 574: quorate.api.v1.OwnerConfirmResponse
-	(*NetworkPlanShowRequest)(nil),           // 575: quorate.api.v1.NetworkPlanShowRequest
-	(*NetworkPlanInfo)(nil),                  // 576: quorate.api.v1.NetworkPlanInfo
-	(*NetworkPlanRequest)(nil),               // 577: quorate.api.v1.NetworkPlanRequest
-	(*NetworkPlanResponse)(nil),              // 578: quorate.api.v1.NetworkPlanResponse
-	(*NetworkSurveyRequest)(nil),             // 579: quorate.api.v1.NetworkSurveyRequest
-	(*NetworkTrialRequest)(nil),              // 580: quorate.api.v1.NetworkTrialRequest
-	(*NetworkTrialResponse)(nil),             // 581: quorate.api.v1.NetworkTrialResponse
-	(*ServerIntroduceRequest)(nil),           // 582: quorate.api.v1.ServerIntroduceRequest
-	(*ServersInspectRequest)(nil),            // 583: quorate.api.v1.ServersInspectRequest
-	(*ServersInspectResponse)(nil),           // 584: quorate.api.v1.ServersInspectResponse
-	(*InspectedServer)(nil),                  // 585: quorate.api.v1.InspectedServer
-	(*ServersPrepareRequest)(nil),            // 586: quorate.api.v1.ServersPrepareRequest
-	(*ServerShowRequest)(nil),                // 587: quorate.api.v1.ServerShowRequest
-	(*ServerInfo)(nil),                       // 588: quorate.api.v1.ServerInfo
-	(*ServerNic)(nil),                        // 589: quorate.api.v1.ServerNic
-	(*ServerDisk)(nil),                       // 590: quorate.api.v1.ServerDisk
-	(*ServerUpdatesRequest)(nil),             // 591: quorate.api.v1.ServerUpdatesRequest
-	(*ServerUpdatesResponse)(nil),            // 592: quorate.api.v1.ServerUpdatesResponse
-	(*PackageUpdate)(nil),                    // 593: quorate.api.v1.PackageUpdate
-	(*ServerPowerRequest)(nil),               // 594: quorate.api.v1.ServerPowerRequest
-	(*ServerPowerResponse)(nil),              // 595: quorate.api.v1.ServerPowerResponse
-	(*ServerSettings)(nil),                   // 596: quorate.api.v1.ServerSettings
-	(*UpsSettings)(nil),                      // 597: quorate.api.v1.UpsSettings
-	(*UpsShowRequest)(nil),                   // 598: quorate.api.v1.UpsShowRequest
-	(*UpsInfo)(nil),                          // 599: quorate.api.v1.UpsInfo
-	(*UpsReading)(nil),                       // 600: quorate.api.v1.UpsReading
-	(*UpsRemoveRequest)(nil),                 // 601: quorate.api.v1.UpsRemoveRequest
-	(*UpsRemoveResponse)(nil),                // 602: quorate.api.v1.UpsRemoveResponse
-	(*ServerSettingsShowRequest)(nil),        // 603: quorate.api.v1.ServerSettingsShowRequest
-	(*ShownServerSettings)(nil),              // 604: quorate.api.v1.ShownServerSettings
-	(*ServerSettingsInfo)(nil),               // 605: quorate.api.v1.ServerSettingsInfo
-	(*ServerSettingsTryRequest)(nil),         // 606: quorate.api.v1.ServerSettingsTryRequest
-	(*ConsoleCertificateShowRequest)(nil),    // 607: quorate.api.v1.ConsoleCertificateShowRequest
-	(*ConsoleCertificateInfo)(nil),           // 608: quorate.api.v1.ConsoleCertificateInfo
-	(*ConsoleCertificateSetRequest)(nil),     // 609: quorate.api.v1.ConsoleCertificateSetRequest
-	(*ConsoleCertificateRequestRequest)(nil), // 610: quorate.api.v1.ConsoleCertificateRequestRequest
-	(*ConsoleCertificateOrderRequest)(nil),   // 611: quorate.api.v1.ConsoleCertificateOrderRequest
-	(*ConsoleCertificateRemoveRequest)(nil),  // 612: quorate.api.v1.ConsoleCertificateRemoveRequest
-	(*AcmeRespondRequest)(nil),               // 613: quorate.api.v1.AcmeRespondRequest
-	(*AcmeRespondResponse)(nil),              // 614: quorate.api.v1.AcmeRespondResponse
-	(*EstateEmpty)(nil),                      // 615: quorate.api.v1.EstateEmpty
-	(*EstateSourceSettings)(nil),             // 616: quorate.api.v1.EstateSourceSettings
-	(*EstateSourceInfo)(nil),                 // 617: quorate.api.v1.EstateSourceInfo
-	(*EstateSourceRemoveRequest)(nil),        // 618: quorate.api.v1.EstateSourceRemoveRequest
-	(*EstateInfo)(nil),                       // 619: quorate.api.v1.EstateInfo
-	(*EstateImportInfo)(nil),                 // 620: quorate.api.v1.EstateImportInfo
-	(*EstateItemInfo)(nil),                   // 621: quorate.api.v1.EstateItemInfo
-	(*EstateListRequest)(nil),                // 622: quorate.api.v1.EstateListRequest
-	(*EstateListing)(nil),                    // 623: quorate.api.v1.EstateListing
-	(*EstateVm)(nil),                         // 624: quorate.api.v1.EstateVm
-	(*EstateFinding)(nil),                    // 625: quorate.api.v1.EstateFinding
-	(*EstateNetwork)(nil),                    // 626: quorate.api.v1.EstateNetwork
-	(*EstateChoice)(nil),                     // 627: quorate.api.v1.EstateChoice
-	(*EstateChooseRequest)(nil),              // 628: quorate.api.v1.EstateChooseRequest
-	(*EstatePlan)(nil),                       // 629: quorate.api.v1.EstatePlan
-	(*EstateForecast)(nil),                   // 630: quorate.api.v1.EstateForecast
-	(*EstateSpace)(nil),                      // 631: quorate.api.v1.EstateSpace
-	(*EstateRequestsResponse)(nil),           // 632: quorate.api.v1.EstateRequestsResponse
-	(*SystemImage)(nil),                      // 633: quorate.api.v1.SystemImage
-	(*ImageUploadBeginRequest)(nil),          // 634: quorate.api.v1.ImageUploadBeginRequest
-	(*ImageUploadWriteRequest)(nil),          // 635: quorate.api.v1.ImageUploadWriteRequest
-	(*ImageUploadFinishRequest)(nil),         // 636: quorate.api.v1.ImageUploadFinishRequest
-	(*ImageUploadShowRequest)(nil),           // 637: quorate.api.v1.ImageUploadShowRequest
-	(*ImageUpload)(nil),                      // 638: quorate.api.v1.ImageUpload
-	(*ProbeGuestRequest)(nil),                // 639: quorate.api.v1.ProbeGuestRequest
-	(*ProbeGuestResponse)(nil),               // 640: quorate.api.v1.ProbeGuestResponse
-	(*BootDiskListRequest)(nil),              // 641: quorate.api.v1.BootDiskListRequest
-	(*BootDisks)(nil),                        // 642: quorate.api.v1.BootDisks
-	(*BootDisk)(nil),                         // 643: quorate.api.v1.BootDisk
-	(*OtherDisk)(nil),                        // 644: quorate.api.v1.OtherDisk
-	(*BootDiskAddRequest)(nil),               // 645: quorate.api.v1.BootDiskAddRequest
-	(*BootDiskDropRequest)(nil),              // 646: quorate.api.v1.BootDiskDropRequest
-	nil,                                      // 647: quorate.api.v1.NodeDescription.DisksEntry
-	nil,                                      // 648: quorate.api.v1.ProbedInterface.DivertedEntry
-	nil,                                      // 649: quorate.api.v1.LoadResponse.MachinesEntry
-	nil,                                      // 650: quorate.api.v1.LoadResponse.TrafficEntry
-	nil,                                      // 651: quorate.api.v1.FenceInfo.OptionsEntry
-	nil,                                      // 652: quorate.api.v1.FenceSetRequest.OptionsEntry
-	nil,                                      // 653: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	nil,                                      // 654: quorate.api.v1.DirectoryLookupResponse.GroupNamesEntry
-	nil,                                      // 655: quorate.api.v1.SignInReportRequest.UsedStepsEntry
-	nil,                                      // 656: quorate.api.v1.ResourceInfo.SettingsEntry
-	nil,                                      // 657: quorate.api.v1.ResourceSetRequest.SettingsEntry
-	nil,                                      // 658: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	nil,                                      // 659: quorate.api.v1.MigrationFactsResponse.FilesEntry
-	nil,                                      // 660: quorate.api.v1.AcmeRespondRequest.ResponsesEntry
-	(*messagepb.Message)(nil),                // 661: quorate.Message
-	(*netplanpb.NetworkPlan)(nil),            // 662: quorate.netplan.v1.NetworkPlan
-	(*netplanpb.ServerNetworks)(nil),         // 663: quorate.netplan.v1.ServerNetworks
-	(*descriptorpb.MessageOptions)(nil),      // 664: google.protobuf.MessageOptions
-	(*descriptorpb.MethodOptions)(nil),       // 665: google.protobuf.MethodOptions
-	(*descriptorpb.FieldOptions)(nil),        // 666: google.protobuf.FieldOptions
-	(*netplanpb.Proof)(nil),                  // 667: quorate.netplan.v1.Proof
-	(*netplanpb.ProofReport)(nil),            // 668: quorate.netplan.v1.ProofReport
+	(*NodeWait)(nil),                         // 369: quorate.api.v1.NodeWait
+	(*WatchdogInfo)(nil),                     // 370: quorate.api.v1.WatchdogInfo
+	(*DiskInfo)(nil),                         // 371: quorate.api.v1.DiskInfo
+	(*VolumeInfo)(nil),                       // 372: quorate.api.v1.VolumeInfo
+	(*VolumeUnmapInfo)(nil),                  // 373: quorate.api.v1.VolumeUnmapInfo
+	(*VolumeOnNode)(nil),                     // 374: quorate.api.v1.VolumeOnNode
+	(*PauseCount)(nil),                       // 375: quorate.api.v1.PauseCount
+	(*GroupInfo)(nil),                        // 376: quorate.api.v1.GroupInfo
+	(*WatchInfo)(nil),                        // 377: quorate.api.v1.WatchInfo
+	(*WatchItem)(nil),                        // 378: quorate.api.v1.WatchItem
+	(*ResourceInfo)(nil),                     // 379: quorate.api.v1.ResourceInfo
+	(*GroupCreateRequest)(nil),               // 380: quorate.api.v1.GroupCreateRequest
+	(*GroupCreateResponse)(nil),              // 381: quorate.api.v1.GroupCreateResponse
+	(*GroupMoveRequest)(nil),                 // 382: quorate.api.v1.GroupMoveRequest
+	(*GroupMoveResponse)(nil),                // 383: quorate.api.v1.GroupMoveResponse
+	(*ResourceSetRequest)(nil),               // 384: quorate.api.v1.ResourceSetRequest
+	(*Needs)(nil),                            // 385: quorate.api.v1.Needs
+	(*ResourceSetResponse)(nil),              // 386: quorate.api.v1.ResourceSetResponse
+	(*ResourceRemoveRequest)(nil),            // 387: quorate.api.v1.ResourceRemoveRequest
+	(*ResourceRemoveResponse)(nil),           // 388: quorate.api.v1.ResourceRemoveResponse
+	(*PolicyInfo)(nil),                       // 389: quorate.api.v1.PolicyInfo
+	(*PlacementSetRequest)(nil),              // 390: quorate.api.v1.PlacementSetRequest
+	(*PlacementShowRequest)(nil),             // 391: quorate.api.v1.PlacementShowRequest
+	(*PlacementInfo)(nil),                    // 392: quorate.api.v1.PlacementInfo
+	(*RoomInfo)(nil),                         // 393: quorate.api.v1.RoomInfo
+	(*ShortageInfo)(nil),                     // 394: quorate.api.v1.ShortageInfo
+	(*FailoverListRequest)(nil),              // 395: quorate.api.v1.FailoverListRequest
+	(*FailoverListResponse)(nil),             // 396: quorate.api.v1.FailoverListResponse
+	(*FailoverInfo)(nil),                     // 397: quorate.api.v1.FailoverInfo
+	(*FailoverProofInfo)(nil),                // 398: quorate.api.v1.FailoverProofInfo
+	(*FailoverGroupInfo)(nil),                // 399: quorate.api.v1.FailoverGroupInfo
+	(*FailoverPartInfo)(nil),                 // 400: quorate.api.v1.FailoverPartInfo
+	(*RuleInfo)(nil),                         // 401: quorate.api.v1.RuleInfo
+	(*Profile)(nil),                          // 402: quorate.api.v1.Profile
+	(*QuorumSetRequest)(nil),                 // 403: quorate.api.v1.QuorumSetRequest
+	(*QuorumForceRequest)(nil),               // 404: quorate.api.v1.QuorumForceRequest
+	(*QuorumForceResponse)(nil),              // 405: quorate.api.v1.QuorumForceResponse
+	(*QuorumSetResponse)(nil),                // 406: quorate.api.v1.QuorumSetResponse
+	(*DiskAddRequest)(nil),                   // 407: quorate.api.v1.DiskAddRequest
+	(*DiskAddResponse)(nil),                  // 408: quorate.api.v1.DiskAddResponse
+	(*CsvEnableRequest)(nil),                 // 409: quorate.api.v1.CsvEnableRequest
+	(*CsvEnableResponse)(nil),                // 410: quorate.api.v1.CsvEnableResponse
+	(*CsvAddRequest)(nil),                    // 411: quorate.api.v1.CsvAddRequest
+	(*CsvAddResponse)(nil),                   // 412: quorate.api.v1.CsvAddResponse
+	(*CsvCheckRequest)(nil),                  // 413: quorate.api.v1.CsvCheckRequest
+	(*CsvCheckResponse)(nil),                 // 414: quorate.api.v1.CsvCheckResponse
+	(*VolumeFinding)(nil),                    // 415: quorate.api.v1.VolumeFinding
+	(*CsvMaintenanceRequest)(nil),            // 416: quorate.api.v1.CsvMaintenanceRequest
+	(*CsvMaintenanceResponse)(nil),           // 417: quorate.api.v1.CsvMaintenanceResponse
+	(*CsvSetRequest)(nil),                    // 418: quorate.api.v1.CsvSetRequest
+	(*CsvSetResponse)(nil),                   // 419: quorate.api.v1.CsvSetResponse
+	(*CsvUnmapRequest)(nil),                  // 420: quorate.api.v1.CsvUnmapRequest
+	(*CsvUnmapResponse)(nil),                 // 421: quorate.api.v1.CsvUnmapResponse
+	(*TestUnmapRequest)(nil),                 // 422: quorate.api.v1.TestUnmapRequest
+	(*TestUnmapResponse)(nil),                // 423: quorate.api.v1.TestUnmapResponse
+	(*CsvRemoveRequest)(nil),                 // 424: quorate.api.v1.CsvRemoveRequest
+	(*CsvRemoveResponse)(nil),                // 425: quorate.api.v1.CsvRemoveResponse
+	(*AnswerDirectoryRequest)(nil),           // 426: quorate.api.v1.AnswerDirectoryRequest
+	(*AnswerDirectoryResponse)(nil),          // 427: quorate.api.v1.AnswerDirectoryResponse
+	(*GrowVolumeRequest)(nil),                // 428: quorate.api.v1.GrowVolumeRequest
+	(*GrowVolumeResponse)(nil),               // 429: quorate.api.v1.GrowVolumeResponse
+	(*CsvTrafficRequest)(nil),                // 430: quorate.api.v1.CsvTrafficRequest
+	(*CsvTrafficResponse)(nil),               // 431: quorate.api.v1.CsvTrafficResponse
+	(*VolumeTraffic)(nil),                    // 432: quorate.api.v1.VolumeTraffic
+	(*CsvGrowRequest)(nil),                   // 433: quorate.api.v1.CsvGrowRequest
+	(*CsvGrowResponse)(nil),                  // 434: quorate.api.v1.CsvGrowResponse
+	(*CsvMoveRequest)(nil),                   // 435: quorate.api.v1.CsvMoveRequest
+	(*CsvMoveResponse)(nil),                  // 436: quorate.api.v1.CsvMoveResponse
+	(*VmCreateRequest)(nil),                  // 437: quorate.api.v1.VmCreateRequest
+	(*CloudInit)(nil),                        // 438: quorate.api.v1.CloudInit
+	(*VmHardware)(nil),                       // 439: quorate.api.v1.VmHardware
+	(*VmCreateResponse)(nil),                 // 440: quorate.api.v1.VmCreateResponse
+	(*VmImportRequest)(nil),                  // 441: quorate.api.v1.VmImportRequest
+	(*ImportNetwork)(nil),                    // 442: quorate.api.v1.ImportNetwork
+	(*VmImportResponse)(nil),                 // 443: quorate.api.v1.VmImportResponse
+	(*ImportedDisk)(nil),                     // 444: quorate.api.v1.ImportedDisk
+	(*ImportedCard)(nil),                     // 445: quorate.api.v1.ImportedCard
+	(*VmCreateProgressRequest)(nil),          // 446: quorate.api.v1.VmCreateProgressRequest
+	(*VmCreateProgressResponse)(nil),         // 447: quorate.api.v1.VmCreateProgressResponse
+	(*VmAddRequest)(nil),                     // 448: quorate.api.v1.VmAddRequest
+	(*VmAddResponse)(nil),                    // 449: quorate.api.v1.VmAddResponse
+	(*VmRemoveRequest)(nil),                  // 450: quorate.api.v1.VmRemoveRequest
+	(*VmRemoveResponse)(nil),                 // 451: quorate.api.v1.VmRemoveResponse
+	(*VmDeleteRequest)(nil),                  // 452: quorate.api.v1.VmDeleteRequest
+	(*VmDeleteResponse)(nil),                 // 453: quorate.api.v1.VmDeleteResponse
+	(*VmCloneRequest)(nil),                   // 454: quorate.api.v1.VmCloneRequest
+	(*VmCloneResponse)(nil),                  // 455: quorate.api.v1.VmCloneResponse
+	(*VmTemplateRequest)(nil),                // 456: quorate.api.v1.VmTemplateRequest
+	(*VmTemplateResponse)(nil),               // 457: quorate.api.v1.VmTemplateResponse
+	(*VmRenameRequest)(nil),                  // 458: quorate.api.v1.VmRenameRequest
+	(*VmRenameResponse)(nil),                 // 459: quorate.api.v1.VmRenameResponse
+	(*StartPlace)(nil),                       // 460: quorate.api.v1.StartPlace
+	(*VmStartRequest)(nil),                   // 461: quorate.api.v1.VmStartRequest
+	(*VmStartResponse)(nil),                  // 462: quorate.api.v1.VmStartResponse
+	(*VmControlRequest)(nil),                 // 463: quorate.api.v1.VmControlRequest
+	(*VmControlResponse)(nil),                // 464: quorate.api.v1.VmControlResponse
+	(*GuestDetails)(nil),                     // 465: quorate.api.v1.GuestDetails
+	(*VmStopRequest)(nil),                    // 466: quorate.api.v1.VmStopRequest
+	(*VmStopResponse)(nil),                   // 467: quorate.api.v1.VmStopResponse
+	(*VmSaveRequest)(nil),                    // 468: quorate.api.v1.VmSaveRequest
+	(*VmSaveResponse)(nil),                   // 469: quorate.api.v1.VmSaveResponse
+	(*PeerInfo)(nil),                         // 470: quorate.api.v1.PeerInfo
+	(*PeerEnrollRequest)(nil),                // 471: quorate.api.v1.PeerEnrollRequest
+	(*PeerEnrollResponse)(nil),               // 472: quorate.api.v1.PeerEnrollResponse
+	(*PeerAddRequest)(nil),                   // 473: quorate.api.v1.PeerAddRequest
+	(*PeerSetRequest)(nil),                   // 474: quorate.api.v1.PeerSetRequest
+	(*PeerRequest)(nil),                      // 475: quorate.api.v1.PeerRequest
+	(*ReplicaInfo)(nil),                      // 476: quorate.api.v1.ReplicaInfo
+	(*ReplicaListRequest)(nil),               // 477: quorate.api.v1.ReplicaListRequest
+	(*ReplicaListResponse)(nil),              // 478: quorate.api.v1.ReplicaListResponse
+	(*ReplicaRequest)(nil),                   // 479: quorate.api.v1.ReplicaRequest
+	(*ReplicaPointInfo)(nil),                 // 480: quorate.api.v1.ReplicaPointInfo
+	(*ReplicaPointsResponse)(nil),            // 481: quorate.api.v1.ReplicaPointsResponse
+	(*ReplicaEnableRequest)(nil),             // 482: quorate.api.v1.ReplicaEnableRequest
+	(*ReplicaFailoverRequest)(nil),           // 483: quorate.api.v1.ReplicaFailoverRequest
+	(*ReplicaFailoverCheckResponse)(nil),     // 484: quorate.api.v1.ReplicaFailoverCheckResponse
+	(*FailoverNote)(nil),                     // 485: quorate.api.v1.FailoverNote
+	(*ReplicaTestRequest)(nil),               // 486: quorate.api.v1.ReplicaTestRequest
+	(*ReplicaUpdate)(nil),                    // 487: quorate.api.v1.ReplicaUpdate
+	(*CheckpointInfo)(nil),                   // 488: quorate.api.v1.CheckpointInfo
+	(*CheckpointListRequest)(nil),            // 489: quorate.api.v1.CheckpointListRequest
+	(*CheckpointListResponse)(nil),           // 490: quorate.api.v1.CheckpointListResponse
+	(*CheckpointCreateRequest)(nil),          // 491: quorate.api.v1.CheckpointCreateRequest
+	(*CheckpointRevertRequest)(nil),          // 492: quorate.api.v1.CheckpointRevertRequest
+	(*CheckpointRevertResponse)(nil),         // 493: quorate.api.v1.CheckpointRevertResponse
+	(*CheckpointDeleteRequest)(nil),          // 494: quorate.api.v1.CheckpointDeleteRequest
+	(*CheckpointDeleteResponse)(nil),         // 495: quorate.api.v1.CheckpointDeleteResponse
+	(*VmDiscardStateRequest)(nil),            // 496: quorate.api.v1.VmDiscardStateRequest
+	(*VmDiscardStateResponse)(nil),           // 497: quorate.api.v1.VmDiscardStateResponse
+	(*VmMoveRequest)(nil),                    // 498: quorate.api.v1.VmMoveRequest
+	(*VmMoveResponse)(nil),                   // 499: quorate.api.v1.VmMoveResponse
+	(*VmMediumRequest)(nil),                  // 500: quorate.api.v1.VmMediumRequest
+	(*VmMediumResponse)(nil),                 // 501: quorate.api.v1.VmMediumResponse
+	(*VmChangeRequest)(nil),                  // 502: quorate.api.v1.VmChangeRequest
+	(*VmSet)(nil),                            // 503: quorate.api.v1.VmSet
+	(*VmSetHardware)(nil),                    // 504: quorate.api.v1.VmSetHardware
+	(*SecureBootCertificates)(nil),           // 505: quorate.api.v1.SecureBootCertificates
+	(*VmTags)(nil),                           // 506: quorate.api.v1.VmTags
+	(*VmDiskAdd)(nil),                        // 507: quorate.api.v1.VmDiskAdd
+	(*VmDiskSet)(nil),                        // 508: quorate.api.v1.VmDiskSet
+	(*VmDiskGrow)(nil),                       // 509: quorate.api.v1.VmDiskGrow
+	(*VmDiskRemove)(nil),                     // 510: quorate.api.v1.VmDiskRemove
+	(*VmCardAdd)(nil),                        // 511: quorate.api.v1.VmCardAdd
+	(*VmCardSet)(nil),                        // 512: quorate.api.v1.VmCardSet
+	(*VmCardRemove)(nil),                     // 513: quorate.api.v1.VmCardRemove
+	(*VmChangeResponse)(nil),                 // 514: quorate.api.v1.VmChangeResponse
+	(*VmDifference)(nil),                     // 515: quorate.api.v1.VmDifference
+	(*VmDiskInfo)(nil),                       // 516: quorate.api.v1.VmDiskInfo
+	(*VmCardInfo)(nil),                       // 517: quorate.api.v1.VmCardInfo
+	(*MediumInfo)(nil),                       // 518: quorate.api.v1.MediumInfo
+	(*MediaAddRequest)(nil),                  // 519: quorate.api.v1.MediaAddRequest
+	(*MediumStart)(nil),                      // 520: quorate.api.v1.MediumStart
+	(*MediumEnd)(nil),                        // 521: quorate.api.v1.MediumEnd
+	(*MediaAddResponse)(nil),                 // 522: quorate.api.v1.MediaAddResponse
+	(*UploadInfo)(nil),                       // 523: quorate.api.v1.UploadInfo
+	(*UploadWriteRequest)(nil),               // 524: quorate.api.v1.UploadWriteRequest
+	(*UploadFinishRequest)(nil),              // 525: quorate.api.v1.UploadFinishRequest
+	(*UploadListRequest)(nil),                // 526: quorate.api.v1.UploadListRequest
+	(*UploadListResponse)(nil),               // 527: quorate.api.v1.UploadListResponse
+	(*UploadCancelRequest)(nil),              // 528: quorate.api.v1.UploadCancelRequest
+	(*UploadCancelResponse)(nil),             // 529: quorate.api.v1.UploadCancelResponse
+	(*MediaListRequest)(nil),                 // 530: quorate.api.v1.MediaListRequest
+	(*MediaListResponse)(nil),                // 531: quorate.api.v1.MediaListResponse
+	(*MediaRemoveRequest)(nil),               // 532: quorate.api.v1.MediaRemoveRequest
+	(*MediaRemoveResponse)(nil),              // 533: quorate.api.v1.MediaRemoveResponse
+	(*VmScreenshotRequest)(nil),              // 534: quorate.api.v1.VmScreenshotRequest
+	(*VmScreenshotResponse)(nil),             // 535: quorate.api.v1.VmScreenshotResponse
+	(*VmSendKeysRequest)(nil),                // 536: quorate.api.v1.VmSendKeysRequest
+	(*VmSendKeysResponse)(nil),               // 537: quorate.api.v1.VmSendKeysResponse
+	(*VmShowRequest)(nil),                    // 538: quorate.api.v1.VmShowRequest
+	(*VmShowResponse)(nil),                   // 539: quorate.api.v1.VmShowResponse
+	(*Chunk)(nil),                            // 540: quorate.api.v1.Chunk
+	(*QuickMigrateRequest)(nil),              // 541: quorate.api.v1.QuickMigrateRequest
+	(*LiveMigrateRequest)(nil),               // 542: quorate.api.v1.LiveMigrateRequest
+	(*MigrationOptions)(nil),                 // 543: quorate.api.v1.MigrationOptions
+	(*MigrationFactsRequest)(nil),            // 544: quorate.api.v1.MigrationFactsRequest
+	(*MigrationFactsResponse)(nil),           // 545: quorate.api.v1.MigrationFactsResponse
+	(*CpuVerdict)(nil),                       // 546: quorate.api.v1.CpuVerdict
+	(*MigrationCheckRequest)(nil),            // 547: quorate.api.v1.MigrationCheckRequest
+	(*MigrationCheckResponse)(nil),           // 548: quorate.api.v1.MigrationCheckResponse
+	(*MigrationFinding)(nil),                 // 549: quorate.api.v1.MigrationFinding
+	(*MigrationListRequest)(nil),             // 550: quorate.api.v1.MigrationListRequest
+	(*MigrationListResponse)(nil),            // 551: quorate.api.v1.MigrationListResponse
+	(*MigrationCancelRequest)(nil),           // 552: quorate.api.v1.MigrationCancelRequest
+	(*MigrationCancelResponse)(nil),          // 553: quorate.api.v1.MigrationCancelResponse
+	(*MigrationSettings)(nil),                // 554: quorate.api.v1.MigrationSettings
+	(*MigrationSetRequest)(nil),              // 555: quorate.api.v1.MigrationSetRequest
+	(*MigrationSetResponse)(nil),             // 556: quorate.api.v1.MigrationSetResponse
+	(*MigrationUpdate)(nil),                  // 557: quorate.api.v1.MigrationUpdate
+	(*EventAddRequest)(nil),                  // 558: quorate.api.v1.EventAddRequest
+	(*EventAddResponse)(nil),                 // 559: quorate.api.v1.EventAddResponse
+	(*LogCollectRequest)(nil),                // 560: quorate.api.v1.LogCollectRequest
+	(*LogPiece)(nil),                         // 561: quorate.api.v1.LogPiece
+	(*EventsRequest)(nil),                    // 562: quorate.api.v1.EventsRequest
+	(*Event)(nil),                            // 563: quorate.api.v1.Event
+	(*CheckpointRevertCheckResponse)(nil),    // 564: quorate.api.v1.CheckpointRevertCheckResponse
+	(*TrashEntry)(nil),                       // 565: quorate.api.v1.TrashEntry
+	(*TrashListRequest)(nil),                 // 566: quorate.api.v1.TrashListRequest
+	(*TrashListResponse)(nil),                // 567: quorate.api.v1.TrashListResponse
+	(*TrashRestoreRequest)(nil),              // 568: quorate.api.v1.TrashRestoreRequest
+	(*TrashRestoreResponse)(nil),             // 569: quorate.api.v1.TrashRestoreResponse
+	(*TrashEmptyRequest)(nil),                // 570: quorate.api.v1.TrashEmptyRequest
+	(*TrashEmptyResponse)(nil),               // 571: quorate.api.v1.TrashEmptyResponse
+	(*TrashSetRequest)(nil),                  // 572: quorate.api.v1.TrashSetRequest
+	(*TrashSetResponse)(nil),                 // 573: quorate.api.v1.TrashSetResponse
+	(*OwnerConfirmRequest)(nil),              // 574: quorate.api.v1.OwnerConfirmRequest
+	(*OwnerConfirmResponse)(nil),             // 575: quorate.api.v1.OwnerConfirmResponse
+	(*NetworkPlanShowRequest)(nil),           // 576: quorate.api.v1.NetworkPlanShowRequest
+	(*NetworkPlanInfo)(nil),                  // 577: quorate.api.v1.NetworkPlanInfo
+	(*NetworkPlanRequest)(nil),               // 578: quorate.api.v1.NetworkPlanRequest
+	(*NetworkPlanResponse)(nil),              // 579: quorate.api.v1.NetworkPlanResponse
+	(*NetworkSurveyRequest)(nil),             // 580: quorate.api.v1.NetworkSurveyRequest
+	(*NetworkTrialRequest)(nil),              // 581: quorate.api.v1.NetworkTrialRequest
+	(*NetworkTrialResponse)(nil),             // 582: quorate.api.v1.NetworkTrialResponse
+	(*ServerIntroduceRequest)(nil),           // 583: quorate.api.v1.ServerIntroduceRequest
+	(*ServersInspectRequest)(nil),            // 584: quorate.api.v1.ServersInspectRequest
+	(*ServersInspectResponse)(nil),           // 585: quorate.api.v1.ServersInspectResponse
+	(*InspectedServer)(nil),                  // 586: quorate.api.v1.InspectedServer
+	(*ServersPrepareRequest)(nil),            // 587: quorate.api.v1.ServersPrepareRequest
+	(*ServerShowRequest)(nil),                // 588: quorate.api.v1.ServerShowRequest
+	(*ServerInfo)(nil),                       // 589: quorate.api.v1.ServerInfo
+	(*ServerNic)(nil),                        // 590: quorate.api.v1.ServerNic
+	(*ServerDisk)(nil),                       // 591: quorate.api.v1.ServerDisk
+	(*ServerUpdatesRequest)(nil),             // 592: quorate.api.v1.ServerUpdatesRequest
+	(*ServerUpdatesResponse)(nil),            // 593: quorate.api.v1.ServerUpdatesResponse
+	(*PackageUpdate)(nil),                    // 594: quorate.api.v1.PackageUpdate
+	(*ServerPowerRequest)(nil),               // 595: quorate.api.v1.ServerPowerRequest
+	(*ServerPowerResponse)(nil),              // 596: quorate.api.v1.ServerPowerResponse
+	(*ServerSettings)(nil),                   // 597: quorate.api.v1.ServerSettings
+	(*UpsSettings)(nil),                      // 598: quorate.api.v1.UpsSettings
+	(*UpsShowRequest)(nil),                   // 599: quorate.api.v1.UpsShowRequest
+	(*UpsInfo)(nil),                          // 600: quorate.api.v1.UpsInfo
+	(*UpsReading)(nil),                       // 601: quorate.api.v1.UpsReading
+	(*UpsRemoveRequest)(nil),                 // 602: quorate.api.v1.UpsRemoveRequest
+	(*UpsRemoveResponse)(nil),                // 603: quorate.api.v1.UpsRemoveResponse
+	(*ServerSettingsShowRequest)(nil),        // 604: quorate.api.v1.ServerSettingsShowRequest
+	(*ShownServerSettings)(nil),              // 605: quorate.api.v1.ShownServerSettings
+	(*ServerSettingsInfo)(nil),               // 606: quorate.api.v1.ServerSettingsInfo
+	(*ServerSettingsTryRequest)(nil),         // 607: quorate.api.v1.ServerSettingsTryRequest
+	(*ConsoleCertificateShowRequest)(nil),    // 608: quorate.api.v1.ConsoleCertificateShowRequest
+	(*ConsoleCertificateInfo)(nil),           // 609: quorate.api.v1.ConsoleCertificateInfo
+	(*ConsoleCertificateSetRequest)(nil),     // 610: quorate.api.v1.ConsoleCertificateSetRequest
+	(*ConsoleCertificateRequestRequest)(nil), // 611: quorate.api.v1.ConsoleCertificateRequestRequest
+	(*ConsoleCertificateOrderRequest)(nil),   // 612: quorate.api.v1.ConsoleCertificateOrderRequest
+	(*ConsoleCertificateRemoveRequest)(nil),  // 613: quorate.api.v1.ConsoleCertificateRemoveRequest
+	(*AcmeRespondRequest)(nil),               // 614: quorate.api.v1.AcmeRespondRequest
+	(*AcmeRespondResponse)(nil),              // 615: quorate.api.v1.AcmeRespondResponse
+	(*EstateEmpty)(nil),                      // 616: quorate.api.v1.EstateEmpty
+	(*EstateSourceSettings)(nil),             // 617: quorate.api.v1.EstateSourceSettings
+	(*EstateSourceInfo)(nil),                 // 618: quorate.api.v1.EstateSourceInfo
+	(*EstateSourceRemoveRequest)(nil),        // 619: quorate.api.v1.EstateSourceRemoveRequest
+	(*EstateInfo)(nil),                       // 620: quorate.api.v1.EstateInfo
+	(*EstateImportInfo)(nil),                 // 621: quorate.api.v1.EstateImportInfo
+	(*EstateItemInfo)(nil),                   // 622: quorate.api.v1.EstateItemInfo
+	(*EstateListRequest)(nil),                // 623: quorate.api.v1.EstateListRequest
+	(*EstateListing)(nil),                    // 624: quorate.api.v1.EstateListing
+	(*EstateVm)(nil),                         // 625: quorate.api.v1.EstateVm
+	(*EstateFinding)(nil),                    // 626: quorate.api.v1.EstateFinding
+	(*EstateNetwork)(nil),                    // 627: quorate.api.v1.EstateNetwork
+	(*EstateChoice)(nil),                     // 628: quorate.api.v1.EstateChoice
+	(*EstateChooseRequest)(nil),              // 629: quorate.api.v1.EstateChooseRequest
+	(*EstatePlan)(nil),                       // 630: quorate.api.v1.EstatePlan
+	(*EstateForecast)(nil),                   // 631: quorate.api.v1.EstateForecast
+	(*EstateSpace)(nil),                      // 632: quorate.api.v1.EstateSpace
+	(*EstateRequestsResponse)(nil),           // 633: quorate.api.v1.EstateRequestsResponse
+	(*SystemImage)(nil),                      // 634: quorate.api.v1.SystemImage
+	(*ImageUploadBeginRequest)(nil),          // 635: quorate.api.v1.ImageUploadBeginRequest
+	(*ImageUploadWriteRequest)(nil),          // 636: quorate.api.v1.ImageUploadWriteRequest
+	(*ImageUploadFinishRequest)(nil),         // 637: quorate.api.v1.ImageUploadFinishRequest
+	(*ImageUploadShowRequest)(nil),           // 638: quorate.api.v1.ImageUploadShowRequest
+	(*ImageUpload)(nil),                      // 639: quorate.api.v1.ImageUpload
+	(*ProbeGuestRequest)(nil),                // 640: quorate.api.v1.ProbeGuestRequest
+	(*ProbeGuestResponse)(nil),               // 641: quorate.api.v1.ProbeGuestResponse
+	(*BootDiskListRequest)(nil),              // 642: quorate.api.v1.BootDiskListRequest
+	(*BootDisks)(nil),                        // 643: quorate.api.v1.BootDisks
+	(*BootDisk)(nil),                         // 644: quorate.api.v1.BootDisk
+	(*OtherDisk)(nil),                        // 645: quorate.api.v1.OtherDisk
+	(*BootDiskAddRequest)(nil),               // 646: quorate.api.v1.BootDiskAddRequest
+	(*BootDiskDropRequest)(nil),              // 647: quorate.api.v1.BootDiskDropRequest
+	nil,                                      // 648: quorate.api.v1.NodeDescription.DisksEntry
+	nil,                                      // 649: quorate.api.v1.ProbedInterface.DivertedEntry
+	nil,                                      // 650: quorate.api.v1.LoadResponse.MachinesEntry
+	nil,                                      // 651: quorate.api.v1.LoadResponse.TrafficEntry
+	nil,                                      // 652: quorate.api.v1.FenceInfo.OptionsEntry
+	nil,                                      // 653: quorate.api.v1.FenceSetRequest.OptionsEntry
+	nil,                                      // 654: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	nil,                                      // 655: quorate.api.v1.DirectoryLookupResponse.GroupNamesEntry
+	nil,                                      // 656: quorate.api.v1.SignInReportRequest.UsedStepsEntry
+	nil,                                      // 657: quorate.api.v1.ResourceInfo.SettingsEntry
+	nil,                                      // 658: quorate.api.v1.ResourceSetRequest.SettingsEntry
+	nil,                                      // 659: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	nil,                                      // 660: quorate.api.v1.MigrationFactsResponse.FilesEntry
+	nil,                                      // 661: quorate.api.v1.AcmeRespondRequest.ResponsesEntry
+	(*messagepb.Message)(nil),                // 662: quorate.Message
+	(*netplanpb.NetworkPlan)(nil),            // 663: quorate.netplan.v1.NetworkPlan
+	(*netplanpb.ServerNetworks)(nil),         // 664: quorate.netplan.v1.ServerNetworks
+	(*descriptorpb.MessageOptions)(nil),      // 665: google.protobuf.MessageOptions
+	(*descriptorpb.MethodOptions)(nil),       // 666: google.protobuf.MethodOptions
+	(*descriptorpb.FieldOptions)(nil),        // 667: google.protobuf.FieldOptions
+	(*netplanpb.Proof)(nil),                  // 668: quorate.netplan.v1.Proof
+	(*netplanpb.ProofReport)(nil),            // 669: quorate.netplan.v1.ProofReport
 }
 var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	1,   // 0: quorate.api.v1.NeedsShowResponse.object:type_name -> quorate.api.v1.ObjectInfo
 	1,   // 1: quorate.api.v1.NeedsShowResponse.needed_by:type_name -> quorate.api.v1.ObjectInfo
 	1,   // 2: quorate.api.v1.NeedsShowResponse.needs:type_name -> quorate.api.v1.ObjectInfo
 	10,  // 3: quorate.api.v1.VolumeDrainUpdate.items:type_name -> quorate.api.v1.VolumeDrainItem
-	661, // 4: quorate.api.v1.VolumeDrainItem.coded_reason:type_name -> quorate.Message
-	440, // 5: quorate.api.v1.RehearsalStartRequest.vms:type_name -> quorate.api.v1.VmImportRequest
+	662, // 4: quorate.api.v1.VolumeDrainItem.coded_reason:type_name -> quorate.Message
+	441, // 5: quorate.api.v1.RehearsalStartRequest.vms:type_name -> quorate.api.v1.VmImportRequest
 	23,  // 6: quorate.api.v1.RehearsalListResponse.rehearsals:type_name -> quorate.api.v1.Rehearsal
-	661, // 7: quorate.api.v1.Rehearsal.coded_reason:type_name -> quorate.Message
+	662, // 7: quorate.api.v1.Rehearsal.coded_reason:type_name -> quorate.Message
 	24,  // 8: quorate.api.v1.Rehearsal.vms:type_name -> quorate.api.v1.RehearsedVm
-	661, // 9: quorate.api.v1.RehearsedVm.coded_reason:type_name -> quorate.Message
+	662, // 9: quorate.api.v1.RehearsedVm.coded_reason:type_name -> quorate.Message
 	30,  // 10: quorate.api.v1.VolumeContentsResponse.contents:type_name -> quorate.api.v1.VolumeContent
 	33,  // 11: quorate.api.v1.HistoryResponse.samples:type_name -> quorate.api.v1.HistorySample
 	34,  // 12: quorate.api.v1.HistoryResponse.markers:type_name -> quorate.api.v1.HistoryMarker
-	661, // 13: quorate.api.v1.HistoryResponse.coded_fault:type_name -> quorate.Message
-	661, // 14: quorate.api.v1.HistoryMarker.coded_text:type_name -> quorate.Message
-	661, // 15: quorate.api.v1.SlownessResponse.coded_summary:type_name -> quorate.Message
+	662, // 13: quorate.api.v1.HistoryResponse.coded_fault:type_name -> quorate.Message
+	662, // 14: quorate.api.v1.HistoryMarker.coded_text:type_name -> quorate.Message
+	662, // 15: quorate.api.v1.SlownessResponse.coded_summary:type_name -> quorate.Message
 	37,  // 16: quorate.api.v1.SlownessResponse.causes:type_name -> quorate.api.v1.SlownessCause
 	38,  // 17: quorate.api.v1.SlownessResponse.checks:type_name -> quorate.api.v1.SlownessCheck
 	39,  // 18: quorate.api.v1.SlownessResponse.users:type_name -> quorate.api.v1.VolumeUser
-	661, // 19: quorate.api.v1.SlownessCause.coded_text:type_name -> quorate.Message
-	661, // 20: quorate.api.v1.SlownessCause.coded_remedy:type_name -> quorate.Message
-	661, // 21: quorate.api.v1.SlownessCheck.coded_text:type_name -> quorate.Message
+	662, // 19: quorate.api.v1.SlownessCause.coded_text:type_name -> quorate.Message
+	662, // 20: quorate.api.v1.SlownessCause.coded_remedy:type_name -> quorate.Message
+	662, // 21: quorate.api.v1.SlownessCheck.coded_text:type_name -> quorate.Message
 	41,  // 22: quorate.api.v1.HistoryListRequest.segments:type_name -> quorate.api.v1.HistorySegment
 	43,  // 23: quorate.api.v1.HistoryFrames.frames:type_name -> quorate.api.v1.HistoryFrame
 	1,   // 24: quorate.api.v1.RecordEntry.objects:type_name -> quorate.api.v1.ObjectInfo
-	661, // 25: quorate.api.v1.RecordEntry.coded_text:type_name -> quorate.Message
+	662, // 25: quorate.api.v1.RecordEntry.coded_text:type_name -> quorate.Message
 	50,  // 26: quorate.api.v1.RecordInfo.syslog:type_name -> quorate.api.v1.SyslogInfo
 	48,  // 27: quorate.api.v1.RecordInfo.nodes:type_name -> quorate.api.v1.RecordOnNode
 	54,  // 28: quorate.api.v1.SyslogTestResponse.results:type_name -> quorate.api.v1.SyslogTestResult
@@ -48544,7 +48676,7 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	74,  // 35: quorate.api.v1.NodeDescription.bridges:type_name -> quorate.api.v1.Bridges
 	278, // 36: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
 	73,  // 37: quorate.api.v1.NodeDescription.fuse_limits:type_name -> quorate.api.v1.FuseLimits
-	647, // 38: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
+	648, // 38: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
 	75,  // 39: quorate.api.v1.Bridges.bridges:type_name -> quorate.api.v1.Bridge
 	80,  // 40: quorate.api.v1.JoinRequest.peers:type_name -> quorate.api.v1.Peer
 	82,  // 41: quorate.api.v1.SanDiscoverRequest.chap:type_name -> quorate.api.v1.Chap
@@ -48559,39 +48691,39 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	112, // 50: quorate.api.v1.SurveyResponse.programs:type_name -> quorate.api.v1.Program
 	105, // 51: quorate.api.v1.SurveyResponse.bridges:type_name -> quorate.api.v1.SurveyedBridge
 	104, // 52: quorate.api.v1.SurveyResponse.qemu:type_name -> quorate.api.v1.QemuBuild
-	504, // 53: quorate.api.v1.SurveyResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
+	505, // 53: quorate.api.v1.SurveyResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
 	108, // 54: quorate.api.v1.ProbeVlansResponse.interfaces:type_name -> quorate.api.v1.ProbedInterface
 	109, // 55: quorate.api.v1.ProbedInterface.received:type_name -> quorate.api.v1.ReceivedProbes
-	648, // 56: quorate.api.v1.ProbedInterface.diverted:type_name -> quorate.api.v1.ProbedInterface.DivertedEntry
-	556, // 57: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	649, // 56: quorate.api.v1.ProbedInterface.diverted:type_name -> quorate.api.v1.ProbedInterface.DivertedEntry
+	557, // 57: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
 	124, // 58: quorate.api.v1.ValidateUpdate.check:type_name -> quorate.api.v1.Check
 	125, // 59: quorate.api.v1.ValidateUpdate.report:type_name -> quorate.api.v1.Report
 	124, // 60: quorate.api.v1.Report.checks:type_name -> quorate.api.v1.Check
 	129, // 61: quorate.api.v1.NodeSetRequest.classes:type_name -> quorate.api.v1.ClassList
 	139, // 62: quorate.api.v1.LoadResponse.used:type_name -> quorate.api.v1.Use
-	649, // 63: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
-	650, // 64: quorate.api.v1.LoadResponse.traffic:type_name -> quorate.api.v1.LoadResponse.TrafficEntry
+	650, // 63: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
+	651, // 64: quorate.api.v1.LoadResponse.traffic:type_name -> quorate.api.v1.LoadResponse.TrafficEntry
 	135, // 65: quorate.api.v1.VmUsageResponse.machines:type_name -> quorate.api.v1.VmUsageInfo
 	139, // 66: quorate.api.v1.VmUsageInfo.use:type_name -> quorate.api.v1.Use
 	132, // 67: quorate.api.v1.VmUsageInfo.traffic:type_name -> quorate.api.v1.VmTraffic
 	138, // 68: quorate.api.v1.VmInventoryResponse.machines:type_name -> quorate.api.v1.VmInventoryEntry
-	661, // 69: quorate.api.v1.UpdateInfo.coded_why:type_name -> quorate.Message
-	661, // 70: quorate.api.v1.UpdateInfo.coded_waits:type_name -> quorate.Message
+	662, // 69: quorate.api.v1.UpdateInfo.coded_why:type_name -> quorate.Message
+	662, // 70: quorate.api.v1.UpdateInfo.coded_waits:type_name -> quorate.Message
 	144, // 71: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
-	633, // 72: quorate.api.v1.UpdateInfo.image:type_name -> quorate.api.v1.SystemImage
+	634, // 72: quorate.api.v1.UpdateInfo.image:type_name -> quorate.api.v1.SystemImage
 	148, // 73: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
 	131, // 74: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
 	151, // 75: quorate.api.v1.BalanceRunResponse.moves:type_name -> quorate.api.v1.BalanceMove
-	661, // 76: quorate.api.v1.BalanceMove.coded_why:type_name -> quorate.Message
-	661, // 77: quorate.api.v1.BalanceMove.coded_refused:type_name -> quorate.Message
+	662, // 76: quorate.api.v1.BalanceMove.coded_why:type_name -> quorate.Message
+	662, // 77: quorate.api.v1.BalanceMove.coded_refused:type_name -> quorate.Message
 	146, // 78: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
 	151, // 79: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
 	159, // 80: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
-	661, // 81: quorate.api.v1.DrainItem.coded_why:type_name -> quorate.Message
-	661, // 82: quorate.api.v1.DrainInfo.coded_waits:type_name -> quorate.Message
-	651, // 83: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
+	662, // 81: quorate.api.v1.DrainItem.coded_why:type_name -> quorate.Message
+	662, // 82: quorate.api.v1.DrainInfo.coded_waits:type_name -> quorate.Message
+	652, // 83: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
 	163, // 84: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
-	652, // 85: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
+	653, // 85: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
 	169, // 86: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
 	170, // 87: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
 	179, // 88: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
@@ -48602,19 +48734,19 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	184, // 93: quorate.api.v1.BackupTargetSetRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
 	192, // 94: quorate.api.v1.BackupReachRequest.login:type_name -> quorate.api.v1.ShareLogin
 	194, // 95: quorate.api.v1.BackupScheduleListResponse.schedules:type_name -> quorate.api.v1.BackupScheduleInfo
-	661, // 96: quorate.api.v1.BackupReportResponse.coded_summary:type_name -> quorate.Message
-	661, // 97: quorate.api.v1.BackupStanding.coded_failed:type_name -> quorate.Message
+	662, // 96: quorate.api.v1.BackupReportResponse.coded_summary:type_name -> quorate.Message
+	662, // 97: quorate.api.v1.BackupStanding.coded_failed:type_name -> quorate.Message
 	203, // 98: quorate.api.v1.BackupStatusResponse.machines:type_name -> quorate.api.v1.BackupStanding
-	661, // 99: quorate.api.v1.BackupJobInfo.coded_reason:type_name -> quorate.Message
+	662, // 99: quorate.api.v1.BackupJobInfo.coded_reason:type_name -> quorate.Message
 	210, // 100: quorate.api.v1.TaskListResponse.tasks:type_name -> quorate.api.v1.TaskInfo
-	661, // 101: quorate.api.v1.TaskInfo.coded_detail:type_name -> quorate.Message
-	661, // 102: quorate.api.v1.TaskInfo.coded_reason:type_name -> quorate.Message
+	662, // 101: quorate.api.v1.TaskInfo.coded_detail:type_name -> quorate.Message
+	662, // 102: quorate.api.v1.TaskInfo.coded_reason:type_name -> quorate.Message
 	206, // 103: quorate.api.v1.BackupJobsResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
 	206, // 104: quorate.api.v1.BackupProgressResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
-	661, // 105: quorate.api.v1.BackupPointInfo.coded_warning:type_name -> quorate.Message
-	661, // 106: quorate.api.v1.BackupPointInfo.coded_damage:type_name -> quorate.Message
+	662, // 105: quorate.api.v1.BackupPointInfo.coded_warning:type_name -> quorate.Message
+	662, // 106: quorate.api.v1.BackupPointInfo.coded_damage:type_name -> quorate.Message
 	219, // 107: quorate.api.v1.BackupPointInfo.disks:type_name -> quorate.api.v1.BackupDiskInfo
-	661, // 108: quorate.api.v1.BackupPointInfo.coded_retained:type_name -> quorate.Message
+	662, // 108: quorate.api.v1.BackupPointInfo.coded_retained:type_name -> quorate.Message
 	218, // 109: quorate.api.v1.BackupListResponse.points:type_name -> quorate.api.v1.BackupPointInfo
 	222, // 110: quorate.api.v1.BackupShowRequest.point:type_name -> quorate.api.v1.BackupChoice
 	222, // 111: quorate.api.v1.BackupFetchRequest.point:type_name -> quorate.api.v1.BackupChoice
@@ -48623,11 +48755,11 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	222, // 114: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
 	222, // 115: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
 	233, // 116: quorate.api.v1.BackupRestoreRequest.start:type_name -> quorate.api.v1.EarlyStart
-	459, // 117: quorate.api.v1.BackupRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
+	460, // 117: quorate.api.v1.BackupRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
 	222, // 118: quorate.api.v1.BackupAttachRequest.point:type_name -> quorate.api.v1.BackupChoice
 	218, // 119: quorate.api.v1.BackupAttachResponse.point:type_name -> quorate.api.v1.BackupPointInfo
 	218, // 120: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
-	661, // 121: quorate.api.v1.BackupUpdate.coded_warning:type_name -> quorate.Message
+	662, // 121: quorate.api.v1.BackupUpdate.coded_warning:type_name -> quorate.Message
 	169, // 122: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
 	247, // 123: quorate.api.v1.ShutdownResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
 	250, // 124: quorate.api.v1.ShutdownPlanResponse.waves:type_name -> quorate.api.v1.ShutdownWave
@@ -48635,19 +48767,19 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	364, // 126: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
 	365, // 127: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
 	368, // 128: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
-	370, // 129: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
-	371, // 130: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
-	375, // 131: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
-	401, // 132: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
+	371, // 129: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
+	372, // 130: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
+	376, // 131: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
+	402, // 132: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
 	284, // 133: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
 	278, // 134: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
 	253, // 135: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	400, // 136: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
-	393, // 137: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
+	401, // 136: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
+	394, // 137: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
 	143, // 138: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
 	203, // 139: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
-	475, // 140: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	469, // 141: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	476, // 140: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	470, // 141: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
 	263, // 142: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
 	262, // 143: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
 	247, // 144: quorate.api.v1.StatusResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
@@ -48656,846 +48788,848 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	258, // 147: quorate.api.v1.StatusResponse.promises:type_name -> quorate.api.v1.PromiseInfo
 	260, // 148: quorate.api.v1.StatusResponse.findings:type_name -> quorate.api.v1.FindingInfo
 	261, // 149: quorate.api.v1.StatusResponse.acknowledgements:type_name -> quorate.api.v1.AcknowledgementInfo
-	661, // 150: quorate.api.v1.PromiseInfo.coded_text:type_name -> quorate.Message
-	661, // 151: quorate.api.v1.NoticeInfo.coded_text:type_name -> quorate.Message
-	661, // 152: quorate.api.v1.FindingInfo.coded_reason:type_name -> quorate.Message
-	661, // 153: quorate.api.v1.ProblemInfo.coded_text:type_name -> quorate.Message
+	662, // 150: quorate.api.v1.PromiseInfo.coded_text:type_name -> quorate.Message
+	662, // 151: quorate.api.v1.NoticeInfo.coded_text:type_name -> quorate.Message
+	662, // 152: quorate.api.v1.FindingInfo.coded_reason:type_name -> quorate.Message
+	662, // 153: quorate.api.v1.ProblemInfo.coded_text:type_name -> quorate.Message
 	261, // 154: quorate.api.v1.ProblemInfo.acknowledged:type_name -> quorate.api.v1.AcknowledgementInfo
 	266, // 155: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
 	266, // 156: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
 	265, // 157: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
 	265, // 158: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
-	375, // 159: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	400, // 160: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
-	400, // 161: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
-	375, // 162: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
-	661, // 163: quorate.api.v1.ExplainResponse.coded_why:type_name -> quorate.Message
+	376, // 159: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	401, // 160: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
+	401, // 161: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
+	376, // 162: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
+	662, // 163: quorate.api.v1.ExplainResponse.coded_why:type_name -> quorate.Message
 	274, // 164: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
-	661, // 165: quorate.api.v1.ExplainResponse.coded_notes:type_name -> quorate.Message
-	661, // 166: quorate.api.v1.NodeVerdict.coded_why:type_name -> quorate.Message
+	662, // 165: quorate.api.v1.ExplainResponse.coded_notes:type_name -> quorate.Message
+	662, // 166: quorate.api.v1.NodeVerdict.coded_why:type_name -> quorate.Message
 	277, // 167: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
-	661, // 168: quorate.api.v1.PlanResponse.coded_quorum:type_name -> quorate.Message
-	661, // 169: quorate.api.v1.PlanResponse.coded_failover_wait:type_name -> quorate.Message
-	661, // 170: quorate.api.v1.PlanItem.coded_why:type_name -> quorate.Message
-	279, // 171: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
-	661, // 172: quorate.api.v1.VirtualNetworkNode.coded_lacks:type_name -> quorate.Message
-	653, // 173: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	278, // 174: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
-	661, // 175: quorate.api.v1.NetworkInfo.coded_detail:type_name -> quorate.Message
-	285, // 176: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
-	364, // 177: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	291, // 178: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
-	292, // 179: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
-	304, // 180: quorate.api.v1.UserAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	304, // 181: quorate.api.v1.AccountInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	305, // 182: quorate.api.v1.AccountListResponse.accounts:type_name -> quorate.api.v1.AccountInfo
-	304, // 183: quorate.api.v1.AccountAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	304, // 184: quorate.api.v1.AccountSetRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	305, // 185: quorate.api.v1.OwnAccountResponse.account:type_name -> quorate.api.v1.AccountInfo
-	300, // 186: quorate.api.v1.LoginResponse.access:type_name -> quorate.api.v1.ConfigExportResponse
-	321, // 187: quorate.api.v1.DirectoryInfo.groups:type_name -> quorate.api.v1.DirectoryGroupInfo
-	304, // 188: quorate.api.v1.DirectoryGroupInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	320, // 189: quorate.api.v1.DirectoryListResponse.directories:type_name -> quorate.api.v1.DirectoryInfo
-	320, // 190: quorate.api.v1.DirectorySetRequest.directory:type_name -> quorate.api.v1.DirectoryInfo
-	304, // 191: quorate.api.v1.DirectoryGrantRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	304, // 192: quorate.api.v1.DirectoryLookupResponse.grants:type_name -> quorate.api.v1.GrantInfo
-	654, // 193: quorate.api.v1.DirectoryLookupResponse.group_names:type_name -> quorate.api.v1.DirectoryLookupResponse.GroupNamesEntry
-	332, // 194: quorate.api.v1.DirectoryCheckResponse.results:type_name -> quorate.api.v1.DirectoryCheckResult
-	338, // 195: quorate.api.v1.SessionListResponse.sessions:type_name -> quorate.api.v1.SessionInfo
-	655, // 196: quorate.api.v1.SignInReportRequest.used_steps:type_name -> quorate.api.v1.SignInReportRequest.UsedStepsEntry
-	350, // 197: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
-	304, // 198: quorate.api.v1.AdministratorInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	359, // 199: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
-	360, // 200: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
-	284, // 201: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
-	367, // 202: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
-	661, // 203: quorate.api.v1.QuorumInfo.coded_why:type_name -> quorate.Message
-	366, // 204: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
-	661, // 205: quorate.api.v1.QuorumInfo.coded_failover_wait:type_name -> quorate.Message
-	661, // 206: quorate.api.v1.Vote.coded_why:type_name -> quorate.Message
-	70,  // 207: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
-	661, // 208: quorate.api.v1.NodeInfo.coded_reason:type_name -> quorate.Message
-	160, // 209: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
-	369, // 210: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
-	633, // 211: quorate.api.v1.NodeInfo.image:type_name -> quorate.api.v1.SystemImage
-	633, // 212: quorate.api.v1.NodeInfo.previous_image:type_name -> quorate.api.v1.SystemImage
-	373, // 213: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
-	372, // 214: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
-	661, // 215: quorate.api.v1.VolumeUnmapInfo.coded_fault:type_name -> quorate.Message
-	661, // 216: quorate.api.v1.VolumeOnNode.coded_reason:type_name -> quorate.Message
-	374, // 217: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
-	661, // 218: quorate.api.v1.GroupInfo.coded_detail:type_name -> quorate.Message
-	388, // 219: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
-	378, // 220: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
-	376, // 221: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
-	661, // 222: quorate.api.v1.GroupInfo.coded_merge_fault:type_name -> quorate.Message
-	464, // 223: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
-	661, // 224: quorate.api.v1.GroupInfo.coded_machine_type_fault:type_name -> quorate.Message
-	377, // 225: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
-	661, // 226: quorate.api.v1.WatchInfo.coded_detail:type_name -> quorate.Message
-	656, // 227: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
-	661, // 228: quorate.api.v1.ResourceInfo.coded_detail:type_name -> quorate.Message
-	375, // 229: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	375, // 230: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	657, // 231: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
-	384, // 232: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
-	375, // 233: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	661, // 234: quorate.api.v1.ResourceSetResponse.coded_notes:type_name -> quorate.Message
-	392, // 235: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
-	393, // 236: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
-	661, // 237: quorate.api.v1.ShortageInfo.coded_text:type_name -> quorate.Message
-	396, // 238: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
-	661, // 239: quorate.api.v1.FailoverInfo.coded_reason:type_name -> quorate.Message
-	397, // 240: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
-	398, // 241: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
-	399, // 242: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
-	661, // 243: quorate.api.v1.FailoverProofInfo.coded_text:type_name -> quorate.Message
-	661, // 244: quorate.api.v1.RuleInfo.coded_broken:type_name -> quorate.Message
-	365, // 245: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	370, // 246: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
-	371, // 247: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	414, // 248: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
-	371, // 249: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	371, // 250: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	371, // 251: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	1,   // 252: quorate.api.v1.CsvRemoveResponse.contents:type_name -> quorate.api.v1.ObjectInfo
-	431, // 253: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
-	371, // 254: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	371, // 255: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	438, // 256: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	437, // 257: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	441, // 258: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
-	438, // 259: quorate.api.v1.VmImportRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	233, // 260: quorate.api.v1.VmImportRequest.start:type_name -> quorate.api.v1.EarlyStart
-	459, // 261: quorate.api.v1.VmImportRequest.place:type_name -> quorate.api.v1.StartPlace
-	443, // 262: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
-	444, // 263: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
-	459, // 264: quorate.api.v1.VmAddRequest.place:type_name -> quorate.api.v1.StartPlace
-	375, // 265: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
-	437, // 266: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	459, // 267: quorate.api.v1.VmStartRequest.place:type_name -> quorate.api.v1.StartPlace
-	375, // 268: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
-	661, // 269: quorate.api.v1.VmStartResponse.coded_why:type_name -> quorate.Message
-	661, // 270: quorate.api.v1.VmStartResponse.coded_warning:type_name -> quorate.Message
-	375, // 271: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
-	375, // 272: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
-	375, // 273: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	661, // 274: quorate.api.v1.PeerInfo.coded_silent:type_name -> quorate.Message
-	661, // 275: quorate.api.v1.ReplicaInfo.coded_detail:type_name -> quorate.Message
-	475, // 276: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	469, // 277: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	479, // 278: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
-	233, // 279: quorate.api.v1.ReplicaFailoverRequest.start:type_name -> quorate.api.v1.EarlyStart
-	484, // 280: quorate.api.v1.ReplicaFailoverCheckResponse.notes:type_name -> quorate.api.v1.FailoverNote
-	661, // 281: quorate.api.v1.FailoverNote.coded_text:type_name -> quorate.Message
-	233, // 282: quorate.api.v1.ReplicaTestRequest.start:type_name -> quorate.api.v1.EarlyStart
-	661, // 283: quorate.api.v1.ReplicaUpdate.coded_step:type_name -> quorate.Message
-	479, // 284: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
-	375, // 285: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
-	487, // 286: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
-	375, // 287: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
-	375, // 288: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	375, // 289: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	502, // 290: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
-	506, // 291: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
-	507, // 292: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
-	508, // 293: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
-	509, // 294: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
-	510, // 295: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
-	511, // 296: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
-	512, // 297: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
-	502, // 298: quorate.api.v1.VmChangeRequest.expected:type_name -> quorate.api.v1.VmSet
-	505, // 299: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
-	503, // 300: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
-	514, // 301: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
-	519, // 302: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
-	520, // 303: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
-	517, // 304: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	522, // 305: quorate.api.v1.UploadListResponse.uploads:type_name -> quorate.api.v1.UploadInfo
-	517, // 306: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
-	517, // 307: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	375, // 308: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
-	515, // 309: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
-	516, // 310: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
-	514, // 311: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
-	504, // 312: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
-	21,  // 313: quorate.api.v1.Chunk.rehearsal:type_name -> quorate.api.v1.RehearsalRequest
-	542, // 314: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	545, // 315: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
-	658, // 316: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	659, // 317: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
-	548, // 318: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
-	661, // 319: quorate.api.v1.MigrationFinding.coded_text:type_name -> quorate.Message
-	556, // 320: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	542, // 321: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
-	542, // 322: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	553, // 323: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
-	661, // 324: quorate.api.v1.MigrationUpdate.coded_reason:type_name -> quorate.Message
-	661, // 325: quorate.api.v1.MigrationUpdate.coded_waits:type_name -> quorate.Message
-	661, // 326: quorate.api.v1.MigrationUpdate.coded_carriage:type_name -> quorate.Message
-	661, // 327: quorate.api.v1.MigrationUpdate.coded_note:type_name -> quorate.Message
-	661, // 328: quorate.api.v1.Event.coded_text:type_name -> quorate.Message
-	661, // 329: quorate.api.v1.CheckpointRevertCheckResponse.coded_not_kept:type_name -> quorate.Message
-	564, // 330: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
-	459, // 331: quorate.api.v1.TrashRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
-	564, // 332: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
-	661, // 333: quorate.api.v1.TrashRestoreResponse.coded_warnings:type_name -> quorate.Message
-	661, // 334: quorate.api.v1.TrashRestoreResponse.coded_not_kept:type_name -> quorate.Message
-	564, // 335: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
-	662, // 336: quorate.api.v1.NetworkPlanInfo.plan:type_name -> quorate.netplan.v1.NetworkPlan
-	663, // 337: quorate.api.v1.NetworkPlanInfo.servers:type_name -> quorate.netplan.v1.ServerNetworks
-	662, // 338: quorate.api.v1.NetworkPlanInfo.proposal:type_name -> quorate.netplan.v1.NetworkPlan
-	662, // 339: quorate.api.v1.NetworkPlanInfo.undone:type_name -> quorate.netplan.v1.NetworkPlan
-	662, // 340: quorate.api.v1.NetworkPlanRequest.plan:type_name -> quorate.netplan.v1.NetworkPlan
-	662, // 341: quorate.api.v1.NetworkPlanResponse.plan:type_name -> quorate.netplan.v1.NetworkPlan
-	661, // 342: quorate.api.v1.NetworkPlanResponse.coded_warnings:type_name -> quorate.Message
-	143, // 343: quorate.api.v1.NetworkPlanResponse.update:type_name -> quorate.api.v1.UpdateInfo
-	661, // 344: quorate.api.v1.NetworkPlanResponse.coded_faults:type_name -> quorate.Message
-	662, // 345: quorate.api.v1.NetworkTrialRequest.plan:type_name -> quorate.netplan.v1.NetworkPlan
-	585, // 346: quorate.api.v1.ServersInspectResponse.servers:type_name -> quorate.api.v1.InspectedServer
-	72,  // 347: quorate.api.v1.InspectedServer.description:type_name -> quorate.api.v1.NodeDescription
-	85,  // 348: quorate.api.v1.InspectedServer.targets:type_name -> quorate.api.v1.SanTarget
-	596, // 349: quorate.api.v1.ServersPrepareRequest.settings:type_name -> quorate.api.v1.ServerSettings
-	82,  // 350: quorate.api.v1.ServersPrepareRequest.chap:type_name -> quorate.api.v1.Chap
-	589, // 351: quorate.api.v1.ServerInfo.nics:type_name -> quorate.api.v1.ServerNic
-	590, // 352: quorate.api.v1.ServerInfo.disks:type_name -> quorate.api.v1.ServerDisk
-	633, // 353: quorate.api.v1.ServerInfo.image:type_name -> quorate.api.v1.SystemImage
-	633, // 354: quorate.api.v1.ServerInfo.previous_image:type_name -> quorate.api.v1.SystemImage
-	643, // 355: quorate.api.v1.ServerInfo.boot_disks:type_name -> quorate.api.v1.BootDisk
-	593, // 356: quorate.api.v1.ServerUpdatesResponse.updates:type_name -> quorate.api.v1.PackageUpdate
-	597, // 357: quorate.api.v1.UpsInfo.settings:type_name -> quorate.api.v1.UpsSettings
-	600, // 358: quorate.api.v1.UpsInfo.readings:type_name -> quorate.api.v1.UpsReading
-	604, // 359: quorate.api.v1.ServerSettingsInfo.settings:type_name -> quorate.api.v1.ShownServerSettings
-	596, // 360: quorate.api.v1.ServerSettingsTryRequest.settings:type_name -> quorate.api.v1.ServerSettings
-	660, // 361: quorate.api.v1.AcmeRespondRequest.responses:type_name -> quorate.api.v1.AcmeRespondRequest.ResponsesEntry
-	617, // 362: quorate.api.v1.EstateInfo.sources:type_name -> quorate.api.v1.EstateSourceInfo
-	620, // 363: quorate.api.v1.EstateInfo.import:type_name -> quorate.api.v1.EstateImportInfo
-	661, // 364: quorate.api.v1.EstateImportInfo.coded_reason:type_name -> quorate.Message
-	621, // 365: quorate.api.v1.EstateImportInfo.vms:type_name -> quorate.api.v1.EstateItemInfo
-	661, // 366: quorate.api.v1.EstateItemInfo.coded_reason:type_name -> quorate.Message
-	624, // 367: quorate.api.v1.EstateListing.vms:type_name -> quorate.api.v1.EstateVm
-	626, // 368: quorate.api.v1.EstateListing.networks:type_name -> quorate.api.v1.EstateNetwork
-	625, // 369: quorate.api.v1.EstateListing.findings:type_name -> quorate.api.v1.EstateFinding
-	625, // 370: quorate.api.v1.EstateVm.findings:type_name -> quorate.api.v1.EstateFinding
-	627, // 371: quorate.api.v1.EstateVm.choice:type_name -> quorate.api.v1.EstateChoice
-	661, // 372: quorate.api.v1.EstateFinding.coded_text:type_name -> quorate.Message
-	626, // 373: quorate.api.v1.EstateChooseRequest.networks:type_name -> quorate.api.v1.EstateNetwork
-	627, // 374: quorate.api.v1.EstateChooseRequest.choice:type_name -> quorate.api.v1.EstateChoice
-	627, // 375: quorate.api.v1.EstatePlan.vms:type_name -> quorate.api.v1.EstateChoice
-	626, // 376: quorate.api.v1.EstatePlan.networks:type_name -> quorate.api.v1.EstateNetwork
-	621, // 377: quorate.api.v1.EstateForecast.vms:type_name -> quorate.api.v1.EstateItemInfo
-	631, // 378: quorate.api.v1.EstateForecast.volumes:type_name -> quorate.api.v1.EstateSpace
-	625, // 379: quorate.api.v1.EstateForecast.obstacles:type_name -> quorate.api.v1.EstateFinding
-	625, // 380: quorate.api.v1.EstateForecast.warnings:type_name -> quorate.api.v1.EstateFinding
-	440, // 381: quorate.api.v1.EstateRequestsResponse.vms:type_name -> quorate.api.v1.VmImportRequest
-	633, // 382: quorate.api.v1.ImageUpload.image:type_name -> quorate.api.v1.SystemImage
-	643, // 383: quorate.api.v1.BootDisks.disks:type_name -> quorate.api.v1.BootDisk
-	644, // 384: quorate.api.v1.BootDisks.others:type_name -> quorate.api.v1.OtherDisk
-	139, // 385: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
-	132, // 386: quorate.api.v1.LoadResponse.TrafficEntry.value:type_name -> quorate.api.v1.VmTraffic
-	664, // 387: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
-	664, // 388: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
-	664, // 389: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
-	665, // 390: quorate.api.v1.effect:extendee -> google.protobuf.MethodOptions
-	666, // 391: quorate.api.v1.dry_run:extendee -> google.protobuf.FieldOptions
-	0,   // 392: quorate.api.v1.effect:type_name -> quorate.api.v1.Effect
-	66,  // 393: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
-	68,  // 394: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
-	318, // 395: quorate.api.v1.LoginService.Login:input_type -> quorate.api.v1.LoginRequest
-	306, // 396: quorate.api.v1.AccountService.AccountList:input_type -> quorate.api.v1.AccountListRequest
-	308, // 397: quorate.api.v1.AccountService.AccountAdd:input_type -> quorate.api.v1.AccountAddRequest
-	309, // 398: quorate.api.v1.AccountService.AccountSet:input_type -> quorate.api.v1.AccountSetRequest
-	310, // 399: quorate.api.v1.AccountService.AccountRemove:input_type -> quorate.api.v1.AccountRemoveRequest
-	312, // 400: quorate.api.v1.AccountService.OwnAccount:input_type -> quorate.api.v1.OwnAccountRequest
-	314, // 401: quorate.api.v1.AccountService.OwnPasswordSet:input_type -> quorate.api.v1.OwnPasswordSetRequest
-	316, // 402: quorate.api.v1.AccountService.OwnSecondFactorSet:input_type -> quorate.api.v1.OwnSecondFactorSetRequest
-	322, // 403: quorate.api.v1.AccountService.DirectoryList:input_type -> quorate.api.v1.DirectoryListRequest
-	324, // 404: quorate.api.v1.AccountService.DirectorySet:input_type -> quorate.api.v1.DirectorySetRequest
-	325, // 405: quorate.api.v1.AccountService.DirectoryRemove:input_type -> quorate.api.v1.DirectoryRemoveRequest
-	327, // 406: quorate.api.v1.AccountService.DirectoryGrant:input_type -> quorate.api.v1.DirectoryGrantRequest
-	328, // 407: quorate.api.v1.AccountService.DirectoryLookup:input_type -> quorate.api.v1.DirectoryLookupRequest
-	330, // 408: quorate.api.v1.AccountService.DirectoryCheck:input_type -> quorate.api.v1.DirectoryCheckRequest
-	324, // 409: quorate.api.v1.AccountService.DirectoryProbe:input_type -> quorate.api.v1.DirectorySetRequest
-	333, // 410: quorate.api.v1.AccountService.SignInPolicyShow:input_type -> quorate.api.v1.SignInPolicyShowRequest
-	334, // 411: quorate.api.v1.AccountService.SignInPolicySet:input_type -> quorate.api.v1.SignInPolicySetRequest
-	336, // 412: quorate.api.v1.AccountService.SessionList:input_type -> quorate.api.v1.SessionListRequest
-	339, // 413: quorate.api.v1.AccountService.SessionEnd:input_type -> quorate.api.v1.SessionEndRequest
-	340, // 414: quorate.api.v1.AccountService.SignInReport:input_type -> quorate.api.v1.SignInReportRequest
-	71,  // 415: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
-	77,  // 416: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
-	79,  // 417: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
-	83,  // 418: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
-	87,  // 419: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
-	89,  // 420: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
-	91,  // 421: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
-	93,  // 422: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
-	95,  // 423: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
-	99,  // 424: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
-	102, // 425: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
-	106, // 426: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
-	97,  // 427: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
-	113, // 428: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
-	130, // 429: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
-	115, // 430: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
-	543, // 431: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
-	546, // 432: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
-	412, // 433: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
-	425, // 434: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
-	427, // 435: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
-	421, // 436: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
-	239, // 437: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
-	180, // 438: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
-	216, // 439: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
-	191, // 440: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
-	353, // 441: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
-	355, // 442: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
-	231, // 443: quorate.api.v1.NodeService.ImportRead:input_type -> quorate.api.v1.ImportReadRequest
-	120, // 444: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
-	122, // 445: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
-	126, // 446: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
-	127, // 447: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
-	128, // 448: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
-	155, // 449: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
-	157, // 450: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
-	161, // 451: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
-	241, // 452: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
-	164, // 453: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
-	166, // 454: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
-	167, // 455: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
-	237, // 456: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
-	243, // 457: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
-	245, // 458: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
-	248, // 459: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
-	251, // 460: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
-	254, // 461: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
-	264, // 462: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
-	379, // 463: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
-	381, // 464: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
-	383, // 465: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
-	386, // 466: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
-	268, // 467: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
-	270, // 468: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
-	272, // 469: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
-	275, // 470: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
-	389, // 471: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
-	390, // 472: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
-	145, // 473: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
-	146, // 474: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
-	149, // 475: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
-	152, // 476: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
-	140, // 477: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
-	141, // 478: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
-	142, // 479: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
-	394, // 480: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
-	256, // 481: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
-	402, // 482: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
-	403, // 483: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
-	406, // 484: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
-	408, // 485: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
-	410, // 486: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
-	412, // 487: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
-	434, // 488: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
-	415, // 489: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
-	423, // 490: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
-	417, // 491: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
-	429, // 492: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
-	419, // 493: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
-	432, // 494: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
-	436, // 495: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
-	440, // 496: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
-	445, // 497: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
-	447, // 498: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
-	449, // 499: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
-	451, // 500: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
-	453, // 501: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
-	455, // 502: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
-	457, // 503: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
-	460, // 504: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
-	465, // 505: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
-	462, // 506: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
-	467, // 507: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
-	495, // 508: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
-	470, // 509: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
-	472, // 510: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
-	473, // 511: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
-	474, // 512: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
-	474, // 513: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
-	476, // 514: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
-	478, // 515: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
-	481, // 516: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
-	478, // 517: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
-	478, // 518: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
-	482, // 519: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
-	485, // 520: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
-	488, // 521: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
-	490, // 522: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
-	491, // 523: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
-	491, // 524: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
-	565, // 525: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
-	567, // 526: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
-	569, // 527: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
-	571, // 528: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
-	493, // 529: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
-	497, // 530: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
-	537, // 531: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
-	499, // 532: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
-	501, // 533: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
-	518, // 534: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
-	529, // 535: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
-	531, // 536: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
-	533, // 537: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
-	535, // 538: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
-	117, // 539: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
-	539, // 540: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
-	539, // 541: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
-	541, // 542: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
-	540, // 543: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
-	546, // 544: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
-	549, // 545: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
-	551, // 546: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
-	554, // 547: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
-	207, // 548: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
-	209, // 549: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
-	209, // 550: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
-	171, // 551: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
-	173, // 552: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
-	175, // 553: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
-	177, // 554: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
-	185, // 555: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
-	187, // 556: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
-	188, // 557: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
-	189, // 558: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
-	195, // 559: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
-	197, // 560: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
-	201, // 561: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
-	204, // 562: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
-	211, // 563: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
-	212, // 564: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
-	214, // 565: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
-	220, // 566: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
-	223, // 567: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
-	224, // 568: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
-	226, // 569: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
-	227, // 570: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
-	228, // 571: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
-	234, // 572: quorate.api.v1.ClusterService.BackupUnlock:input_type -> quorate.api.v1.BackupUnlockRequest
-	229, // 573: quorate.api.v1.ClusterService.BackupAttach:input_type -> quorate.api.v1.BackupAttachRequest
-	198, // 574: quorate.api.v1.ClusterService.BackupReport:input_type -> quorate.api.v1.BackupReportRequest
-	199, // 575: quorate.api.v1.ClusterService.BackupReportSet:input_type -> quorate.api.v1.BackupReportSetRequest
-	561, // 576: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
-	557, // 577: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
-	559, // 578: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
-	362, // 579: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
-	280, // 580: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
-	282, // 581: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
-	286, // 582: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
-	288, // 583: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
-	289, // 584: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
-	293, // 585: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
-	295, // 586: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
-	297, // 587: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
-	298, // 588: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
-	299, // 589: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
-	301, // 590: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
-	302, // 591: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
-	342, // 592: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
-	344, // 593: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
-	346, // 594: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
-	348, // 595: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
-	351, // 596: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
-	357, // 597: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
-	361, // 598: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
-	136, // 599: quorate.api.v1.InventoryService.VmInventory:input_type -> quorate.api.v1.VmInventoryRequest
-	133, // 600: quorate.api.v1.InventoryService.VmUsage:input_type -> quorate.api.v1.VmUsageRequest
-	519, // 601: quorate.api.v1.UploadService.UploadBegin:input_type -> quorate.api.v1.MediumStart
-	523, // 602: quorate.api.v1.UploadService.UploadWrite:input_type -> quorate.api.v1.UploadWriteRequest
-	524, // 603: quorate.api.v1.UploadService.UploadFinish:input_type -> quorate.api.v1.UploadFinishRequest
-	525, // 604: quorate.api.v1.UploadService.UploadList:input_type -> quorate.api.v1.UploadListRequest
-	527, // 605: quorate.api.v1.UploadService.UploadCancel:input_type -> quorate.api.v1.UploadCancelRequest
-	2,   // 606: quorate.api.v1.RemovalService.NeedsShow:input_type -> quorate.api.v1.NeedsShowRequest
-	4,   // 607: quorate.api.v1.RemovalService.DiskRemove:input_type -> quorate.api.v1.DiskRemoveRequest
-	15,  // 608: quorate.api.v1.RemovalService.SanLogout:input_type -> quorate.api.v1.SanLogoutRequest
-	6,   // 609: quorate.api.v1.RemovalService.VmDiskMove:input_type -> quorate.api.v1.VmDiskMoveRequest
-	7,   // 610: quorate.api.v1.RemovalService.CsvDrain:input_type -> quorate.api.v1.CsvDrainRequest
-	8,   // 611: quorate.api.v1.RemovalService.PeerMove:input_type -> quorate.api.v1.PeerMoveRequest
-	11,  // 612: quorate.api.v1.RemovalService.VmUseCopy:input_type -> quorate.api.v1.VmUseCopyRequest
-	13,  // 613: quorate.api.v1.RemovalService.CheckpointRename:input_type -> quorate.api.v1.CheckpointRenameRequest
-	17,  // 614: quorate.api.v1.RehearsalService.RehearsalStart:input_type -> quorate.api.v1.RehearsalStartRequest
-	19,  // 615: quorate.api.v1.RehearsalService.RehearsalList:input_type -> quorate.api.v1.RehearsalListRequest
-	21,  // 616: quorate.api.v1.RehearsalService.RehearsalShow:input_type -> quorate.api.v1.RehearsalRequest
-	21,  // 617: quorate.api.v1.RehearsalService.RehearsalScreenshot:input_type -> quorate.api.v1.RehearsalRequest
-	539, // 618: quorate.api.v1.RehearsalService.RehearsalVnc:input_type -> quorate.api.v1.Chunk
-	21,  // 619: quorate.api.v1.RehearsalService.RehearsalEnd:input_type -> quorate.api.v1.RehearsalRequest
-	21,  // 620: quorate.api.v1.RehearsalService.RehearsalRemove:input_type -> quorate.api.v1.RehearsalRequest
-	25,  // 621: quorate.api.v1.HealthService.ProblemAcknowledge:input_type -> quorate.api.v1.ProblemAcknowledgeRequest
-	26,  // 622: quorate.api.v1.HealthService.ProblemUnacknowledge:input_type -> quorate.api.v1.ProblemUnacknowledgeRequest
-	28,  // 623: quorate.api.v1.SpaceService.VolumeContents:input_type -> quorate.api.v1.VolumeContentsRequest
-	31,  // 624: quorate.api.v1.HistoryService.History:input_type -> quorate.api.v1.HistoryRequest
-	35,  // 625: quorate.api.v1.HistoryService.Slowness:input_type -> quorate.api.v1.SlownessRequest
-	40,  // 626: quorate.api.v1.HistoryService.HistoryList:input_type -> quorate.api.v1.HistoryListRequest
-	42,  // 627: quorate.api.v1.HistoryService.HistoryFetch:input_type -> quorate.api.v1.HistoryFrames
-	45,  // 628: quorate.api.v1.RecordService.RecordSearch:input_type -> quorate.api.v1.RecordSearchRequest
-	46,  // 629: quorate.api.v1.RecordService.RecordShow:input_type -> quorate.api.v1.RecordShowRequest
-	49,  // 630: quorate.api.v1.RecordService.RecordSet:input_type -> quorate.api.v1.RecordSetRequest
-	51,  // 631: quorate.api.v1.RecordService.SyslogSet:input_type -> quorate.api.v1.SyslogSetRequest
-	52,  // 632: quorate.api.v1.RecordService.SyslogTest:input_type -> quorate.api.v1.SyslogTestRequest
-	55,  // 633: quorate.api.v1.RecordService.SyslogRemove:input_type -> quorate.api.v1.SyslogRemoveRequest
-	57,  // 634: quorate.api.v1.RecordService.RecordCopy:input_type -> quorate.api.v1.RecordCopyRequest
-	482, // 635: quorate.api.v1.FailoverService.ReplicaFailoverCheck:input_type -> quorate.api.v1.ReplicaFailoverRequest
-	174, // 636: quorate.api.v1.NotificationService.NotifyTargetSet:input_type -> quorate.api.v1.NotifyTargetSetRequest
-	60,  // 637: quorate.api.v1.QuotaService.QuotaList:input_type -> quorate.api.v1.QuotaListRequest
-	62,  // 638: quorate.api.v1.QuotaService.QuotaSet:input_type -> quorate.api.v1.QuotaSetRequest
-	63,  // 639: quorate.api.v1.QuotaService.QuotaRemove:input_type -> quorate.api.v1.QuotaRemoveRequest
-	573, // 640: quorate.api.v1.OwnerService.OwnerConfirm:input_type -> quorate.api.v1.OwnerConfirmRequest
-	575, // 641: quorate.api.v1.NetworkPlanService.NetworkPlanShow:input_type -> quorate.api.v1.NetworkPlanShowRequest
-	575, // 642: quorate.api.v1.NetworkPlanService.NetworkPlanDetect:input_type -> quorate.api.v1.NetworkPlanShowRequest
-	577, // 643: quorate.api.v1.NetworkPlanService.NetworkPlanCheck:input_type -> quorate.api.v1.NetworkPlanRequest
-	577, // 644: quorate.api.v1.NetworkPlanService.NetworkPlanApply:input_type -> quorate.api.v1.NetworkPlanRequest
-	575, // 645: quorate.api.v1.NetworkPlanService.NetworkPlanRemove:input_type -> quorate.api.v1.NetworkPlanShowRequest
-	579, // 646: quorate.api.v1.NetworkPlanService.NetworkSurvey:input_type -> quorate.api.v1.NetworkSurveyRequest
-	667, // 647: quorate.api.v1.NetworkPlanService.NetworkProbe:input_type -> quorate.netplan.v1.Proof
-	580, // 648: quorate.api.v1.NetworkPlanService.NetworkTrial:input_type -> quorate.api.v1.NetworkTrialRequest
-	582, // 649: quorate.api.v1.SetupService.ServerIntroduce:input_type -> quorate.api.v1.ServerIntroduceRequest
-	583, // 650: quorate.api.v1.SetupService.ServersInspect:input_type -> quorate.api.v1.ServersInspectRequest
-	586, // 651: quorate.api.v1.SetupService.ServersPrepare:input_type -> quorate.api.v1.ServersPrepareRequest
-	587, // 652: quorate.api.v1.ServerService.ServerShow:input_type -> quorate.api.v1.ServerShowRequest
-	591, // 653: quorate.api.v1.ServerService.ServerUpdates:input_type -> quorate.api.v1.ServerUpdatesRequest
-	591, // 654: quorate.api.v1.ServerService.ServerUpdatesRefresh:input_type -> quorate.api.v1.ServerUpdatesRequest
-	594, // 655: quorate.api.v1.ServerService.ServerPower:input_type -> quorate.api.v1.ServerPowerRequest
-	641, // 656: quorate.api.v1.ServerService.BootDiskList:input_type -> quorate.api.v1.BootDiskListRequest
-	645, // 657: quorate.api.v1.ServerService.BootDiskAdd:input_type -> quorate.api.v1.BootDiskAddRequest
-	646, // 658: quorate.api.v1.ServerService.BootDiskDrop:input_type -> quorate.api.v1.BootDiskDropRequest
-	598, // 659: quorate.api.v1.ServerService.UpsShow:input_type -> quorate.api.v1.UpsShowRequest
-	597, // 660: quorate.api.v1.ServerService.UpsSet:input_type -> quorate.api.v1.UpsSettings
-	601, // 661: quorate.api.v1.ServerService.UpsRemove:input_type -> quorate.api.v1.UpsRemoveRequest
-	597, // 662: quorate.api.v1.ServerService.UpsTry:input_type -> quorate.api.v1.UpsSettings
-	603, // 663: quorate.api.v1.ServerService.ServerSettingsShow:input_type -> quorate.api.v1.ServerSettingsShowRequest
-	596, // 664: quorate.api.v1.ServerService.ServerSettingsSet:input_type -> quorate.api.v1.ServerSettings
-	606, // 665: quorate.api.v1.ServerService.ServerSettingsTry:input_type -> quorate.api.v1.ServerSettingsTryRequest
-	607, // 666: quorate.api.v1.CertificateService.ConsoleCertificateShow:input_type -> quorate.api.v1.ConsoleCertificateShowRequest
-	609, // 667: quorate.api.v1.CertificateService.ConsoleCertificateSet:input_type -> quorate.api.v1.ConsoleCertificateSetRequest
-	610, // 668: quorate.api.v1.CertificateService.ConsoleCertificateRequest:input_type -> quorate.api.v1.ConsoleCertificateRequestRequest
-	611, // 669: quorate.api.v1.CertificateService.ConsoleCertificateOrder:input_type -> quorate.api.v1.ConsoleCertificateOrderRequest
-	612, // 670: quorate.api.v1.CertificateService.ConsoleCertificateRemove:input_type -> quorate.api.v1.ConsoleCertificateRemoveRequest
-	613, // 671: quorate.api.v1.CertificateService.AcmeRespond:input_type -> quorate.api.v1.AcmeRespondRequest
-	616, // 672: quorate.api.v1.EstateService.EstateSourceAdd:input_type -> quorate.api.v1.EstateSourceSettings
-	616, // 673: quorate.api.v1.EstateService.EstateSourceSet:input_type -> quorate.api.v1.EstateSourceSettings
-	616, // 674: quorate.api.v1.EstateService.EstateSourceReach:input_type -> quorate.api.v1.EstateSourceSettings
-	618, // 675: quorate.api.v1.EstateService.EstateSourceRemove:input_type -> quorate.api.v1.EstateSourceRemoveRequest
-	615, // 676: quorate.api.v1.EstateService.EstateShow:input_type -> quorate.api.v1.EstateEmpty
-	622, // 677: quorate.api.v1.EstateService.EstateList:input_type -> quorate.api.v1.EstateListRequest
-	628, // 678: quorate.api.v1.EstateService.EstateChoose:input_type -> quorate.api.v1.EstateChooseRequest
-	629, // 679: quorate.api.v1.EstateService.EstateCheck:input_type -> quorate.api.v1.EstatePlan
-	629, // 680: quorate.api.v1.EstateService.EstateRequests:input_type -> quorate.api.v1.EstatePlan
-	629, // 681: quorate.api.v1.EstateService.EstateImport:input_type -> quorate.api.v1.EstatePlan
-	615, // 682: quorate.api.v1.EstateService.EstateResume:input_type -> quorate.api.v1.EstateEmpty
-	615, // 683: quorate.api.v1.EstateService.EstateCancel:input_type -> quorate.api.v1.EstateEmpty
-	634, // 684: quorate.api.v1.ApplianceService.ImageUploadBegin:input_type -> quorate.api.v1.ImageUploadBeginRequest
-	635, // 685: quorate.api.v1.ApplianceService.ImageUploadWrite:input_type -> quorate.api.v1.ImageUploadWriteRequest
-	636, // 686: quorate.api.v1.ApplianceService.ImageUploadFinish:input_type -> quorate.api.v1.ImageUploadFinishRequest
-	637, // 687: quorate.api.v1.ApplianceService.ImageUploadShow:input_type -> quorate.api.v1.ImageUploadShowRequest
-	639, // 688: quorate.api.v1.ApplianceService.ProbeGuest:input_type -> quorate.api.v1.ProbeGuestRequest
-	67,  // 689: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
-	69,  // 690: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
-	319, // 691: quorate.api.v1.LoginService.Login:output_type -> quorate.api.v1.LoginResponse
-	307, // 692: quorate.api.v1.AccountService.AccountList:output_type -> quorate.api.v1.AccountListResponse
-	305, // 693: quorate.api.v1.AccountService.AccountAdd:output_type -> quorate.api.v1.AccountInfo
-	305, // 694: quorate.api.v1.AccountService.AccountSet:output_type -> quorate.api.v1.AccountInfo
-	311, // 695: quorate.api.v1.AccountService.AccountRemove:output_type -> quorate.api.v1.AccountRemoveResponse
-	313, // 696: quorate.api.v1.AccountService.OwnAccount:output_type -> quorate.api.v1.OwnAccountResponse
-	315, // 697: quorate.api.v1.AccountService.OwnPasswordSet:output_type -> quorate.api.v1.OwnPasswordSetResponse
-	317, // 698: quorate.api.v1.AccountService.OwnSecondFactorSet:output_type -> quorate.api.v1.OwnSecondFactorSetResponse
-	323, // 699: quorate.api.v1.AccountService.DirectoryList:output_type -> quorate.api.v1.DirectoryListResponse
-	320, // 700: quorate.api.v1.AccountService.DirectorySet:output_type -> quorate.api.v1.DirectoryInfo
-	326, // 701: quorate.api.v1.AccountService.DirectoryRemove:output_type -> quorate.api.v1.DirectoryRemoveResponse
-	320, // 702: quorate.api.v1.AccountService.DirectoryGrant:output_type -> quorate.api.v1.DirectoryInfo
-	329, // 703: quorate.api.v1.AccountService.DirectoryLookup:output_type -> quorate.api.v1.DirectoryLookupResponse
-	331, // 704: quorate.api.v1.AccountService.DirectoryCheck:output_type -> quorate.api.v1.DirectoryCheckResponse
-	331, // 705: quorate.api.v1.AccountService.DirectoryProbe:output_type -> quorate.api.v1.DirectoryCheckResponse
-	335, // 706: quorate.api.v1.AccountService.SignInPolicyShow:output_type -> quorate.api.v1.SignInPolicyInfo
-	335, // 707: quorate.api.v1.AccountService.SignInPolicySet:output_type -> quorate.api.v1.SignInPolicyInfo
-	337, // 708: quorate.api.v1.AccountService.SessionList:output_type -> quorate.api.v1.SessionListResponse
-	337, // 709: quorate.api.v1.AccountService.SessionEnd:output_type -> quorate.api.v1.SessionListResponse
-	341, // 710: quorate.api.v1.AccountService.SignInReport:output_type -> quorate.api.v1.SignInReportResponse
-	72,  // 711: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
-	78,  // 712: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
-	81,  // 713: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
-	84,  // 714: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
-	88,  // 715: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
-	90,  // 716: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
-	92,  // 717: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
-	94,  // 718: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
-	96,  // 719: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
-	100, // 720: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
-	103, // 721: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
-	107, // 722: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
-	98,  // 723: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
-	114, // 724: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
-	131, // 725: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
-	116, // 726: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
-	544, // 727: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
-	547, // 728: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
-	413, // 729: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
-	426, // 730: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
-	428, // 731: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
-	422, // 732: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
-	240, // 733: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
-	181, // 734: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
-	217, // 735: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
-	193, // 736: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
-	354, // 737: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
-	356, // 738: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
-	232, // 739: quorate.api.v1.NodeService.ImportRead:output_type -> quorate.api.v1.ImportReadResponse
-	121, // 740: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
-	123, // 741: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
-	119, // 742: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
-	119, // 743: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
-	154, // 744: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
-	156, // 745: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
-	158, // 746: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
-	162, // 747: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
-	242, // 748: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
-	165, // 749: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
-	163, // 750: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
-	168, // 751: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
-	238, // 752: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
-	244, // 753: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
-	246, // 754: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
-	249, // 755: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
-	252, // 756: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
-	255, // 757: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
-	267, // 758: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
-	380, // 759: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
-	382, // 760: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
-	385, // 761: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
-	387, // 762: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
-	269, // 763: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
-	271, // 764: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
-	273, // 765: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
-	276, // 766: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
-	391, // 767: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
-	391, // 768: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
-	147, // 769: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
-	147, // 770: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
-	150, // 771: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
-	153, // 772: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
-	143, // 773: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
-	143, // 774: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
-	143, // 775: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
-	395, // 776: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
-	257, // 777: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
-	405, // 778: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
-	404, // 779: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
-	407, // 780: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
-	409, // 781: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
-	411, // 782: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
-	413, // 783: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
-	435, // 784: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
-	416, // 785: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
-	424, // 786: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
-	418, // 787: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
-	430, // 788: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
-	420, // 789: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
-	433, // 790: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
-	439, // 791: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
-	442, // 792: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
-	446, // 793: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
-	448, // 794: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
-	450, // 795: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
-	452, // 796: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
-	454, // 797: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
-	456, // 798: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
-	458, // 799: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
-	461, // 800: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
-	466, // 801: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
-	463, // 802: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
-	468, // 803: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
-	496, // 804: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
-	471, // 805: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
-	469, // 806: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
-	469, // 807: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
-	469, // 808: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
-	469, // 809: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
-	477, // 810: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
-	480, // 811: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
-	475, // 812: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
-	475, // 813: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
-	475, // 814: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
-	486, // 815: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
-	486, // 816: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
-	489, // 817: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
-	487, // 818: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
-	492, // 819: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
-	563, // 820: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
-	566, // 821: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
-	568, // 822: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
-	570, // 823: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
-	572, // 824: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
-	494, // 825: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
-	498, // 826: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
-	538, // 827: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
-	500, // 828: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
-	513, // 829: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
-	521, // 830: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
-	530, // 831: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
-	532, // 832: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
-	534, // 833: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	536, // 834: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
-	118, // 835: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
-	539, // 836: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
-	539, // 837: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
-	556, // 838: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	556, // 839: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	547, // 840: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
-	550, // 841: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
-	552, // 842: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
-	555, // 843: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
-	208, // 844: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
-	210, // 845: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
-	210, // 846: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
-	172, // 847: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
-	170, // 848: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
-	176, // 849: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
-	178, // 850: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
-	186, // 851: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
-	182, // 852: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
-	182, // 853: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
-	190, // 854: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
-	196, // 855: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
-	194, // 856: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
-	202, // 857: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
-	205, // 858: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
-	213, // 859: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
-	213, // 860: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
-	215, // 861: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
-	221, // 862: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
-	218, // 863: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
-	225, // 864: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
-	218, // 865: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
-	236, // 866: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
-	236, // 867: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
-	235, // 868: quorate.api.v1.ClusterService.BackupUnlock:output_type -> quorate.api.v1.BackupUnlockResponse
-	230, // 869: quorate.api.v1.ClusterService.BackupAttach:output_type -> quorate.api.v1.BackupAttachResponse
-	200, // 870: quorate.api.v1.ClusterService.BackupReport:output_type -> quorate.api.v1.BackupReportResponse
-	200, // 871: quorate.api.v1.ClusterService.BackupReportSet:output_type -> quorate.api.v1.BackupReportResponse
-	562, // 872: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
-	558, // 873: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
-	560, // 874: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
-	363, // 875: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
-	281, // 876: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
-	283, // 877: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
-	287, // 878: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
-	290, // 879: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
-	290, // 880: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
-	294, // 881: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
-	296, // 882: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
-	119, // 883: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
-	119, // 884: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
-	300, // 885: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
-	300, // 886: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
-	303, // 887: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
-	343, // 888: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
-	345, // 889: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
-	347, // 890: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
-	349, // 891: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
-	352, // 892: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
-	358, // 893: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
-	119, // 894: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
-	137, // 895: quorate.api.v1.InventoryService.VmInventory:output_type -> quorate.api.v1.VmInventoryResponse
-	134, // 896: quorate.api.v1.InventoryService.VmUsage:output_type -> quorate.api.v1.VmUsageResponse
-	522, // 897: quorate.api.v1.UploadService.UploadBegin:output_type -> quorate.api.v1.UploadInfo
-	522, // 898: quorate.api.v1.UploadService.UploadWrite:output_type -> quorate.api.v1.UploadInfo
-	521, // 899: quorate.api.v1.UploadService.UploadFinish:output_type -> quorate.api.v1.MediaAddResponse
-	526, // 900: quorate.api.v1.UploadService.UploadList:output_type -> quorate.api.v1.UploadListResponse
-	528, // 901: quorate.api.v1.UploadService.UploadCancel:output_type -> quorate.api.v1.UploadCancelResponse
-	3,   // 902: quorate.api.v1.RemovalService.NeedsShow:output_type -> quorate.api.v1.NeedsShowResponse
-	5,   // 903: quorate.api.v1.RemovalService.DiskRemove:output_type -> quorate.api.v1.DiskRemoveResponse
-	16,  // 904: quorate.api.v1.RemovalService.SanLogout:output_type -> quorate.api.v1.SanLogoutResponse
-	118, // 905: quorate.api.v1.RemovalService.VmDiskMove:output_type -> quorate.api.v1.StorageUpdate
-	9,   // 906: quorate.api.v1.RemovalService.CsvDrain:output_type -> quorate.api.v1.VolumeDrainUpdate
-	9,   // 907: quorate.api.v1.RemovalService.PeerMove:output_type -> quorate.api.v1.VolumeDrainUpdate
-	12,  // 908: quorate.api.v1.RemovalService.VmUseCopy:output_type -> quorate.api.v1.VmUseCopyResponse
-	14,  // 909: quorate.api.v1.RemovalService.CheckpointRename:output_type -> quorate.api.v1.CheckpointRenameResponse
-	18,  // 910: quorate.api.v1.RehearsalService.RehearsalStart:output_type -> quorate.api.v1.RehearsalStartResponse
-	20,  // 911: quorate.api.v1.RehearsalService.RehearsalList:output_type -> quorate.api.v1.RehearsalListResponse
-	23,  // 912: quorate.api.v1.RehearsalService.RehearsalShow:output_type -> quorate.api.v1.Rehearsal
-	534, // 913: quorate.api.v1.RehearsalService.RehearsalScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	539, // 914: quorate.api.v1.RehearsalService.RehearsalVnc:output_type -> quorate.api.v1.Chunk
-	23,  // 915: quorate.api.v1.RehearsalService.RehearsalEnd:output_type -> quorate.api.v1.Rehearsal
-	22,  // 916: quorate.api.v1.RehearsalService.RehearsalRemove:output_type -> quorate.api.v1.RehearsalRemoveResponse
-	263, // 917: quorate.api.v1.HealthService.ProblemAcknowledge:output_type -> quorate.api.v1.ProblemInfo
-	27,  // 918: quorate.api.v1.HealthService.ProblemUnacknowledge:output_type -> quorate.api.v1.ProblemUnacknowledgeResponse
-	29,  // 919: quorate.api.v1.SpaceService.VolumeContents:output_type -> quorate.api.v1.VolumeContentsResponse
-	32,  // 920: quorate.api.v1.HistoryService.History:output_type -> quorate.api.v1.HistoryResponse
-	36,  // 921: quorate.api.v1.HistoryService.Slowness:output_type -> quorate.api.v1.SlownessResponse
-	42,  // 922: quorate.api.v1.HistoryService.HistoryList:output_type -> quorate.api.v1.HistoryFrames
-	42,  // 923: quorate.api.v1.HistoryService.HistoryFetch:output_type -> quorate.api.v1.HistoryFrames
-	44,  // 924: quorate.api.v1.RecordService.RecordSearch:output_type -> quorate.api.v1.RecordEntry
-	47,  // 925: quorate.api.v1.RecordService.RecordShow:output_type -> quorate.api.v1.RecordInfo
-	47,  // 926: quorate.api.v1.RecordService.RecordSet:output_type -> quorate.api.v1.RecordInfo
-	50,  // 927: quorate.api.v1.RecordService.SyslogSet:output_type -> quorate.api.v1.SyslogInfo
-	53,  // 928: quorate.api.v1.RecordService.SyslogTest:output_type -> quorate.api.v1.SyslogTestResponse
-	50,  // 929: quorate.api.v1.RecordService.SyslogRemove:output_type -> quorate.api.v1.SyslogInfo
-	58,  // 930: quorate.api.v1.RecordService.RecordCopy:output_type -> quorate.api.v1.RecordCopyResponse
-	483, // 931: quorate.api.v1.FailoverService.ReplicaFailoverCheck:output_type -> quorate.api.v1.ReplicaFailoverCheckResponse
-	170, // 932: quorate.api.v1.NotificationService.NotifyTargetSet:output_type -> quorate.api.v1.NotifyInfo
-	61,  // 933: quorate.api.v1.QuotaService.QuotaList:output_type -> quorate.api.v1.QuotaListResponse
-	59,  // 934: quorate.api.v1.QuotaService.QuotaSet:output_type -> quorate.api.v1.QuotaInfo
-	64,  // 935: quorate.api.v1.QuotaService.QuotaRemove:output_type -> quorate.api.v1.QuotaRemoveResponse
-	574, // 936: quorate.api.v1.OwnerService.OwnerConfirm:output_type -> quorate.api.v1.OwnerConfirmResponse
-	576, // 937: quorate.api.v1.NetworkPlanService.NetworkPlanShow:output_type -> quorate.api.v1.NetworkPlanInfo
-	576, // 938: quorate.api.v1.NetworkPlanService.NetworkPlanDetect:output_type -> quorate.api.v1.NetworkPlanInfo
-	578, // 939: quorate.api.v1.NetworkPlanService.NetworkPlanCheck:output_type -> quorate.api.v1.NetworkPlanResponse
-	578, // 940: quorate.api.v1.NetworkPlanService.NetworkPlanApply:output_type -> quorate.api.v1.NetworkPlanResponse
-	578, // 941: quorate.api.v1.NetworkPlanService.NetworkPlanRemove:output_type -> quorate.api.v1.NetworkPlanResponse
-	663, // 942: quorate.api.v1.NetworkPlanService.NetworkSurvey:output_type -> quorate.netplan.v1.ServerNetworks
-	668, // 943: quorate.api.v1.NetworkPlanService.NetworkProbe:output_type -> quorate.netplan.v1.ProofReport
-	581, // 944: quorate.api.v1.NetworkPlanService.NetworkTrial:output_type -> quorate.api.v1.NetworkTrialResponse
-	78,  // 945: quorate.api.v1.SetupService.ServerIntroduce:output_type -> quorate.api.v1.EnrollResponse
-	584, // 946: quorate.api.v1.SetupService.ServersInspect:output_type -> quorate.api.v1.ServersInspectResponse
-	605, // 947: quorate.api.v1.SetupService.ServersPrepare:output_type -> quorate.api.v1.ServerSettingsInfo
-	588, // 948: quorate.api.v1.ServerService.ServerShow:output_type -> quorate.api.v1.ServerInfo
-	592, // 949: quorate.api.v1.ServerService.ServerUpdates:output_type -> quorate.api.v1.ServerUpdatesResponse
-	592, // 950: quorate.api.v1.ServerService.ServerUpdatesRefresh:output_type -> quorate.api.v1.ServerUpdatesResponse
-	595, // 951: quorate.api.v1.ServerService.ServerPower:output_type -> quorate.api.v1.ServerPowerResponse
-	642, // 952: quorate.api.v1.ServerService.BootDiskList:output_type -> quorate.api.v1.BootDisks
-	642, // 953: quorate.api.v1.ServerService.BootDiskAdd:output_type -> quorate.api.v1.BootDisks
-	642, // 954: quorate.api.v1.ServerService.BootDiskDrop:output_type -> quorate.api.v1.BootDisks
-	599, // 955: quorate.api.v1.ServerService.UpsShow:output_type -> quorate.api.v1.UpsInfo
-	599, // 956: quorate.api.v1.ServerService.UpsSet:output_type -> quorate.api.v1.UpsInfo
-	602, // 957: quorate.api.v1.ServerService.UpsRemove:output_type -> quorate.api.v1.UpsRemoveResponse
-	600, // 958: quorate.api.v1.ServerService.UpsTry:output_type -> quorate.api.v1.UpsReading
-	605, // 959: quorate.api.v1.ServerService.ServerSettingsShow:output_type -> quorate.api.v1.ServerSettingsInfo
-	605, // 960: quorate.api.v1.ServerService.ServerSettingsSet:output_type -> quorate.api.v1.ServerSettingsInfo
-	605, // 961: quorate.api.v1.ServerService.ServerSettingsTry:output_type -> quorate.api.v1.ServerSettingsInfo
-	608, // 962: quorate.api.v1.CertificateService.ConsoleCertificateShow:output_type -> quorate.api.v1.ConsoleCertificateInfo
-	608, // 963: quorate.api.v1.CertificateService.ConsoleCertificateSet:output_type -> quorate.api.v1.ConsoleCertificateInfo
-	608, // 964: quorate.api.v1.CertificateService.ConsoleCertificateRequest:output_type -> quorate.api.v1.ConsoleCertificateInfo
-	608, // 965: quorate.api.v1.CertificateService.ConsoleCertificateOrder:output_type -> quorate.api.v1.ConsoleCertificateInfo
-	608, // 966: quorate.api.v1.CertificateService.ConsoleCertificateRemove:output_type -> quorate.api.v1.ConsoleCertificateInfo
-	614, // 967: quorate.api.v1.CertificateService.AcmeRespond:output_type -> quorate.api.v1.AcmeRespondResponse
-	617, // 968: quorate.api.v1.EstateService.EstateSourceAdd:output_type -> quorate.api.v1.EstateSourceInfo
-	617, // 969: quorate.api.v1.EstateService.EstateSourceSet:output_type -> quorate.api.v1.EstateSourceInfo
-	615, // 970: quorate.api.v1.EstateService.EstateSourceReach:output_type -> quorate.api.v1.EstateEmpty
-	615, // 971: quorate.api.v1.EstateService.EstateSourceRemove:output_type -> quorate.api.v1.EstateEmpty
-	619, // 972: quorate.api.v1.EstateService.EstateShow:output_type -> quorate.api.v1.EstateInfo
-	623, // 973: quorate.api.v1.EstateService.EstateList:output_type -> quorate.api.v1.EstateListing
-	615, // 974: quorate.api.v1.EstateService.EstateChoose:output_type -> quorate.api.v1.EstateEmpty
-	630, // 975: quorate.api.v1.EstateService.EstateCheck:output_type -> quorate.api.v1.EstateForecast
-	632, // 976: quorate.api.v1.EstateService.EstateRequests:output_type -> quorate.api.v1.EstateRequestsResponse
-	630, // 977: quorate.api.v1.EstateService.EstateImport:output_type -> quorate.api.v1.EstateForecast
-	630, // 978: quorate.api.v1.EstateService.EstateResume:output_type -> quorate.api.v1.EstateForecast
-	615, // 979: quorate.api.v1.EstateService.EstateCancel:output_type -> quorate.api.v1.EstateEmpty
-	638, // 980: quorate.api.v1.ApplianceService.ImageUploadBegin:output_type -> quorate.api.v1.ImageUpload
-	638, // 981: quorate.api.v1.ApplianceService.ImageUploadWrite:output_type -> quorate.api.v1.ImageUpload
-	638, // 982: quorate.api.v1.ApplianceService.ImageUploadFinish:output_type -> quorate.api.v1.ImageUpload
-	638, // 983: quorate.api.v1.ApplianceService.ImageUploadShow:output_type -> quorate.api.v1.ImageUpload
-	640, // 984: quorate.api.v1.ApplianceService.ProbeGuest:output_type -> quorate.api.v1.ProbeGuestResponse
-	689, // [689:985] is the sub-list for method output_type
-	393, // [393:689] is the sub-list for method input_type
-	392, // [392:393] is the sub-list for extension type_name
-	387, // [387:392] is the sub-list for extension extendee
-	0,   // [0:387] is the sub-list for field type_name
+	662, // 168: quorate.api.v1.PlanResponse.coded_quorum:type_name -> quorate.Message
+	662, // 169: quorate.api.v1.PlanResponse.coded_failover_wait:type_name -> quorate.Message
+	662, // 170: quorate.api.v1.PlanResponse.coded_notes:type_name -> quorate.Message
+	662, // 171: quorate.api.v1.PlanItem.coded_why:type_name -> quorate.Message
+	279, // 172: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
+	662, // 173: quorate.api.v1.VirtualNetworkNode.coded_lacks:type_name -> quorate.Message
+	654, // 174: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	278, // 175: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
+	662, // 176: quorate.api.v1.NetworkInfo.coded_detail:type_name -> quorate.Message
+	285, // 177: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
+	364, // 178: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	291, // 179: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
+	292, // 180: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
+	304, // 181: quorate.api.v1.UserAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	304, // 182: quorate.api.v1.AccountInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	305, // 183: quorate.api.v1.AccountListResponse.accounts:type_name -> quorate.api.v1.AccountInfo
+	304, // 184: quorate.api.v1.AccountAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	304, // 185: quorate.api.v1.AccountSetRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	305, // 186: quorate.api.v1.OwnAccountResponse.account:type_name -> quorate.api.v1.AccountInfo
+	300, // 187: quorate.api.v1.LoginResponse.access:type_name -> quorate.api.v1.ConfigExportResponse
+	321, // 188: quorate.api.v1.DirectoryInfo.groups:type_name -> quorate.api.v1.DirectoryGroupInfo
+	304, // 189: quorate.api.v1.DirectoryGroupInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	320, // 190: quorate.api.v1.DirectoryListResponse.directories:type_name -> quorate.api.v1.DirectoryInfo
+	320, // 191: quorate.api.v1.DirectorySetRequest.directory:type_name -> quorate.api.v1.DirectoryInfo
+	304, // 192: quorate.api.v1.DirectoryGrantRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	304, // 193: quorate.api.v1.DirectoryLookupResponse.grants:type_name -> quorate.api.v1.GrantInfo
+	655, // 194: quorate.api.v1.DirectoryLookupResponse.group_names:type_name -> quorate.api.v1.DirectoryLookupResponse.GroupNamesEntry
+	332, // 195: quorate.api.v1.DirectoryCheckResponse.results:type_name -> quorate.api.v1.DirectoryCheckResult
+	338, // 196: quorate.api.v1.SessionListResponse.sessions:type_name -> quorate.api.v1.SessionInfo
+	656, // 197: quorate.api.v1.SignInReportRequest.used_steps:type_name -> quorate.api.v1.SignInReportRequest.UsedStepsEntry
+	350, // 198: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
+	304, // 199: quorate.api.v1.AdministratorInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	359, // 200: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
+	360, // 201: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
+	284, // 202: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
+	367, // 203: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
+	662, // 204: quorate.api.v1.QuorumInfo.coded_why:type_name -> quorate.Message
+	366, // 205: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
+	662, // 206: quorate.api.v1.QuorumInfo.coded_failover_wait:type_name -> quorate.Message
+	662, // 207: quorate.api.v1.Vote.coded_why:type_name -> quorate.Message
+	70,  // 208: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
+	662, // 209: quorate.api.v1.NodeInfo.coded_reason:type_name -> quorate.Message
+	160, // 210: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
+	370, // 211: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
+	634, // 212: quorate.api.v1.NodeInfo.image:type_name -> quorate.api.v1.SystemImage
+	634, // 213: quorate.api.v1.NodeInfo.previous_image:type_name -> quorate.api.v1.SystemImage
+	369, // 214: quorate.api.v1.NodeInfo.wait:type_name -> quorate.api.v1.NodeWait
+	374, // 215: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
+	373, // 216: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
+	662, // 217: quorate.api.v1.VolumeUnmapInfo.coded_fault:type_name -> quorate.Message
+	662, // 218: quorate.api.v1.VolumeOnNode.coded_reason:type_name -> quorate.Message
+	375, // 219: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
+	662, // 220: quorate.api.v1.GroupInfo.coded_detail:type_name -> quorate.Message
+	389, // 221: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
+	379, // 222: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
+	377, // 223: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
+	662, // 224: quorate.api.v1.GroupInfo.coded_merge_fault:type_name -> quorate.Message
+	465, // 225: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
+	662, // 226: quorate.api.v1.GroupInfo.coded_machine_type_fault:type_name -> quorate.Message
+	378, // 227: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
+	662, // 228: quorate.api.v1.WatchInfo.coded_detail:type_name -> quorate.Message
+	657, // 229: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
+	662, // 230: quorate.api.v1.ResourceInfo.coded_detail:type_name -> quorate.Message
+	376, // 231: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	376, // 232: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	658, // 233: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
+	385, // 234: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
+	376, // 235: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	662, // 236: quorate.api.v1.ResourceSetResponse.coded_notes:type_name -> quorate.Message
+	393, // 237: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
+	394, // 238: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
+	662, // 239: quorate.api.v1.ShortageInfo.coded_text:type_name -> quorate.Message
+	397, // 240: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
+	662, // 241: quorate.api.v1.FailoverInfo.coded_reason:type_name -> quorate.Message
+	398, // 242: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
+	399, // 243: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
+	400, // 244: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
+	662, // 245: quorate.api.v1.FailoverProofInfo.coded_text:type_name -> quorate.Message
+	662, // 246: quorate.api.v1.RuleInfo.coded_broken:type_name -> quorate.Message
+	365, // 247: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	371, // 248: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
+	372, // 249: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	415, // 250: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
+	372, // 251: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	372, // 252: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	372, // 253: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	1,   // 254: quorate.api.v1.CsvRemoveResponse.contents:type_name -> quorate.api.v1.ObjectInfo
+	432, // 255: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
+	372, // 256: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	372, // 257: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	439, // 258: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	438, // 259: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	442, // 260: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
+	439, // 261: quorate.api.v1.VmImportRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	233, // 262: quorate.api.v1.VmImportRequest.start:type_name -> quorate.api.v1.EarlyStart
+	460, // 263: quorate.api.v1.VmImportRequest.place:type_name -> quorate.api.v1.StartPlace
+	444, // 264: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
+	445, // 265: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
+	460, // 266: quorate.api.v1.VmAddRequest.place:type_name -> quorate.api.v1.StartPlace
+	376, // 267: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
+	438, // 268: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	460, // 269: quorate.api.v1.VmStartRequest.place:type_name -> quorate.api.v1.StartPlace
+	376, // 270: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
+	662, // 271: quorate.api.v1.VmStartResponse.coded_why:type_name -> quorate.Message
+	662, // 272: quorate.api.v1.VmStartResponse.coded_warning:type_name -> quorate.Message
+	376, // 273: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
+	376, // 274: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
+	376, // 275: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	662, // 276: quorate.api.v1.PeerInfo.coded_silent:type_name -> quorate.Message
+	662, // 277: quorate.api.v1.ReplicaInfo.coded_detail:type_name -> quorate.Message
+	476, // 278: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	470, // 279: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	480, // 280: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
+	233, // 281: quorate.api.v1.ReplicaFailoverRequest.start:type_name -> quorate.api.v1.EarlyStart
+	485, // 282: quorate.api.v1.ReplicaFailoverCheckResponse.notes:type_name -> quorate.api.v1.FailoverNote
+	662, // 283: quorate.api.v1.FailoverNote.coded_text:type_name -> quorate.Message
+	233, // 284: quorate.api.v1.ReplicaTestRequest.start:type_name -> quorate.api.v1.EarlyStart
+	662, // 285: quorate.api.v1.ReplicaUpdate.coded_step:type_name -> quorate.Message
+	480, // 286: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
+	376, // 287: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
+	488, // 288: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
+	376, // 289: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
+	376, // 290: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	376, // 291: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	503, // 292: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
+	507, // 293: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
+	508, // 294: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
+	509, // 295: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
+	510, // 296: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
+	511, // 297: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
+	512, // 298: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
+	513, // 299: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
+	503, // 300: quorate.api.v1.VmChangeRequest.expected:type_name -> quorate.api.v1.VmSet
+	506, // 301: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
+	504, // 302: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
+	515, // 303: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
+	520, // 304: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
+	521, // 305: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
+	518, // 306: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	523, // 307: quorate.api.v1.UploadListResponse.uploads:type_name -> quorate.api.v1.UploadInfo
+	518, // 308: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
+	518, // 309: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	376, // 310: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
+	516, // 311: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
+	517, // 312: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
+	515, // 313: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
+	505, // 314: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
+	21,  // 315: quorate.api.v1.Chunk.rehearsal:type_name -> quorate.api.v1.RehearsalRequest
+	543, // 316: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	546, // 317: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
+	659, // 318: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	660, // 319: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
+	549, // 320: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
+	662, // 321: quorate.api.v1.MigrationFinding.coded_text:type_name -> quorate.Message
+	557, // 322: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	543, // 323: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
+	543, // 324: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	554, // 325: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
+	662, // 326: quorate.api.v1.MigrationUpdate.coded_reason:type_name -> quorate.Message
+	662, // 327: quorate.api.v1.MigrationUpdate.coded_waits:type_name -> quorate.Message
+	662, // 328: quorate.api.v1.MigrationUpdate.coded_carriage:type_name -> quorate.Message
+	662, // 329: quorate.api.v1.MigrationUpdate.coded_note:type_name -> quorate.Message
+	662, // 330: quorate.api.v1.Event.coded_text:type_name -> quorate.Message
+	662, // 331: quorate.api.v1.CheckpointRevertCheckResponse.coded_not_kept:type_name -> quorate.Message
+	565, // 332: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
+	460, // 333: quorate.api.v1.TrashRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
+	565, // 334: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
+	662, // 335: quorate.api.v1.TrashRestoreResponse.coded_warnings:type_name -> quorate.Message
+	662, // 336: quorate.api.v1.TrashRestoreResponse.coded_not_kept:type_name -> quorate.Message
+	565, // 337: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
+	663, // 338: quorate.api.v1.NetworkPlanInfo.plan:type_name -> quorate.netplan.v1.NetworkPlan
+	664, // 339: quorate.api.v1.NetworkPlanInfo.servers:type_name -> quorate.netplan.v1.ServerNetworks
+	663, // 340: quorate.api.v1.NetworkPlanInfo.proposal:type_name -> quorate.netplan.v1.NetworkPlan
+	663, // 341: quorate.api.v1.NetworkPlanInfo.undone:type_name -> quorate.netplan.v1.NetworkPlan
+	663, // 342: quorate.api.v1.NetworkPlanRequest.plan:type_name -> quorate.netplan.v1.NetworkPlan
+	663, // 343: quorate.api.v1.NetworkPlanResponse.plan:type_name -> quorate.netplan.v1.NetworkPlan
+	662, // 344: quorate.api.v1.NetworkPlanResponse.coded_warnings:type_name -> quorate.Message
+	143, // 345: quorate.api.v1.NetworkPlanResponse.update:type_name -> quorate.api.v1.UpdateInfo
+	662, // 346: quorate.api.v1.NetworkPlanResponse.coded_faults:type_name -> quorate.Message
+	663, // 347: quorate.api.v1.NetworkTrialRequest.plan:type_name -> quorate.netplan.v1.NetworkPlan
+	586, // 348: quorate.api.v1.ServersInspectResponse.servers:type_name -> quorate.api.v1.InspectedServer
+	72,  // 349: quorate.api.v1.InspectedServer.description:type_name -> quorate.api.v1.NodeDescription
+	85,  // 350: quorate.api.v1.InspectedServer.targets:type_name -> quorate.api.v1.SanTarget
+	597, // 351: quorate.api.v1.ServersPrepareRequest.settings:type_name -> quorate.api.v1.ServerSettings
+	82,  // 352: quorate.api.v1.ServersPrepareRequest.chap:type_name -> quorate.api.v1.Chap
+	590, // 353: quorate.api.v1.ServerInfo.nics:type_name -> quorate.api.v1.ServerNic
+	591, // 354: quorate.api.v1.ServerInfo.disks:type_name -> quorate.api.v1.ServerDisk
+	634, // 355: quorate.api.v1.ServerInfo.image:type_name -> quorate.api.v1.SystemImage
+	634, // 356: quorate.api.v1.ServerInfo.previous_image:type_name -> quorate.api.v1.SystemImage
+	644, // 357: quorate.api.v1.ServerInfo.boot_disks:type_name -> quorate.api.v1.BootDisk
+	594, // 358: quorate.api.v1.ServerUpdatesResponse.updates:type_name -> quorate.api.v1.PackageUpdate
+	598, // 359: quorate.api.v1.UpsInfo.settings:type_name -> quorate.api.v1.UpsSettings
+	601, // 360: quorate.api.v1.UpsInfo.readings:type_name -> quorate.api.v1.UpsReading
+	605, // 361: quorate.api.v1.ServerSettingsInfo.settings:type_name -> quorate.api.v1.ShownServerSettings
+	597, // 362: quorate.api.v1.ServerSettingsTryRequest.settings:type_name -> quorate.api.v1.ServerSettings
+	661, // 363: quorate.api.v1.AcmeRespondRequest.responses:type_name -> quorate.api.v1.AcmeRespondRequest.ResponsesEntry
+	618, // 364: quorate.api.v1.EstateInfo.sources:type_name -> quorate.api.v1.EstateSourceInfo
+	621, // 365: quorate.api.v1.EstateInfo.import:type_name -> quorate.api.v1.EstateImportInfo
+	662, // 366: quorate.api.v1.EstateImportInfo.coded_reason:type_name -> quorate.Message
+	622, // 367: quorate.api.v1.EstateImportInfo.vms:type_name -> quorate.api.v1.EstateItemInfo
+	662, // 368: quorate.api.v1.EstateItemInfo.coded_reason:type_name -> quorate.Message
+	625, // 369: quorate.api.v1.EstateListing.vms:type_name -> quorate.api.v1.EstateVm
+	627, // 370: quorate.api.v1.EstateListing.networks:type_name -> quorate.api.v1.EstateNetwork
+	626, // 371: quorate.api.v1.EstateListing.findings:type_name -> quorate.api.v1.EstateFinding
+	626, // 372: quorate.api.v1.EstateVm.findings:type_name -> quorate.api.v1.EstateFinding
+	628, // 373: quorate.api.v1.EstateVm.choice:type_name -> quorate.api.v1.EstateChoice
+	662, // 374: quorate.api.v1.EstateFinding.coded_text:type_name -> quorate.Message
+	627, // 375: quorate.api.v1.EstateChooseRequest.networks:type_name -> quorate.api.v1.EstateNetwork
+	628, // 376: quorate.api.v1.EstateChooseRequest.choice:type_name -> quorate.api.v1.EstateChoice
+	628, // 377: quorate.api.v1.EstatePlan.vms:type_name -> quorate.api.v1.EstateChoice
+	627, // 378: quorate.api.v1.EstatePlan.networks:type_name -> quorate.api.v1.EstateNetwork
+	622, // 379: quorate.api.v1.EstateForecast.vms:type_name -> quorate.api.v1.EstateItemInfo
+	632, // 380: quorate.api.v1.EstateForecast.volumes:type_name -> quorate.api.v1.EstateSpace
+	626, // 381: quorate.api.v1.EstateForecast.obstacles:type_name -> quorate.api.v1.EstateFinding
+	626, // 382: quorate.api.v1.EstateForecast.warnings:type_name -> quorate.api.v1.EstateFinding
+	441, // 383: quorate.api.v1.EstateRequestsResponse.vms:type_name -> quorate.api.v1.VmImportRequest
+	634, // 384: quorate.api.v1.ImageUpload.image:type_name -> quorate.api.v1.SystemImage
+	644, // 385: quorate.api.v1.BootDisks.disks:type_name -> quorate.api.v1.BootDisk
+	645, // 386: quorate.api.v1.BootDisks.others:type_name -> quorate.api.v1.OtherDisk
+	139, // 387: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
+	132, // 388: quorate.api.v1.LoadResponse.TrafficEntry.value:type_name -> quorate.api.v1.VmTraffic
+	665, // 389: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
+	665, // 390: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
+	665, // 391: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
+	666, // 392: quorate.api.v1.effect:extendee -> google.protobuf.MethodOptions
+	667, // 393: quorate.api.v1.dry_run:extendee -> google.protobuf.FieldOptions
+	0,   // 394: quorate.api.v1.effect:type_name -> quorate.api.v1.Effect
+	66,  // 395: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
+	68,  // 396: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
+	318, // 397: quorate.api.v1.LoginService.Login:input_type -> quorate.api.v1.LoginRequest
+	306, // 398: quorate.api.v1.AccountService.AccountList:input_type -> quorate.api.v1.AccountListRequest
+	308, // 399: quorate.api.v1.AccountService.AccountAdd:input_type -> quorate.api.v1.AccountAddRequest
+	309, // 400: quorate.api.v1.AccountService.AccountSet:input_type -> quorate.api.v1.AccountSetRequest
+	310, // 401: quorate.api.v1.AccountService.AccountRemove:input_type -> quorate.api.v1.AccountRemoveRequest
+	312, // 402: quorate.api.v1.AccountService.OwnAccount:input_type -> quorate.api.v1.OwnAccountRequest
+	314, // 403: quorate.api.v1.AccountService.OwnPasswordSet:input_type -> quorate.api.v1.OwnPasswordSetRequest
+	316, // 404: quorate.api.v1.AccountService.OwnSecondFactorSet:input_type -> quorate.api.v1.OwnSecondFactorSetRequest
+	322, // 405: quorate.api.v1.AccountService.DirectoryList:input_type -> quorate.api.v1.DirectoryListRequest
+	324, // 406: quorate.api.v1.AccountService.DirectorySet:input_type -> quorate.api.v1.DirectorySetRequest
+	325, // 407: quorate.api.v1.AccountService.DirectoryRemove:input_type -> quorate.api.v1.DirectoryRemoveRequest
+	327, // 408: quorate.api.v1.AccountService.DirectoryGrant:input_type -> quorate.api.v1.DirectoryGrantRequest
+	328, // 409: quorate.api.v1.AccountService.DirectoryLookup:input_type -> quorate.api.v1.DirectoryLookupRequest
+	330, // 410: quorate.api.v1.AccountService.DirectoryCheck:input_type -> quorate.api.v1.DirectoryCheckRequest
+	324, // 411: quorate.api.v1.AccountService.DirectoryProbe:input_type -> quorate.api.v1.DirectorySetRequest
+	333, // 412: quorate.api.v1.AccountService.SignInPolicyShow:input_type -> quorate.api.v1.SignInPolicyShowRequest
+	334, // 413: quorate.api.v1.AccountService.SignInPolicySet:input_type -> quorate.api.v1.SignInPolicySetRequest
+	336, // 414: quorate.api.v1.AccountService.SessionList:input_type -> quorate.api.v1.SessionListRequest
+	339, // 415: quorate.api.v1.AccountService.SessionEnd:input_type -> quorate.api.v1.SessionEndRequest
+	340, // 416: quorate.api.v1.AccountService.SignInReport:input_type -> quorate.api.v1.SignInReportRequest
+	71,  // 417: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
+	77,  // 418: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
+	79,  // 419: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
+	83,  // 420: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
+	87,  // 421: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
+	89,  // 422: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
+	91,  // 423: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
+	93,  // 424: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
+	95,  // 425: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
+	99,  // 426: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
+	102, // 427: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
+	106, // 428: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
+	97,  // 429: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
+	113, // 430: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
+	130, // 431: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
+	115, // 432: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
+	544, // 433: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
+	547, // 434: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
+	413, // 435: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
+	426, // 436: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
+	428, // 437: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
+	422, // 438: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
+	239, // 439: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
+	180, // 440: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
+	216, // 441: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
+	191, // 442: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
+	353, // 443: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
+	355, // 444: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
+	231, // 445: quorate.api.v1.NodeService.ImportRead:input_type -> quorate.api.v1.ImportReadRequest
+	120, // 446: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
+	122, // 447: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
+	126, // 448: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
+	127, // 449: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
+	128, // 450: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
+	155, // 451: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
+	157, // 452: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
+	161, // 453: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
+	241, // 454: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
+	164, // 455: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
+	166, // 456: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
+	167, // 457: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
+	237, // 458: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
+	243, // 459: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
+	245, // 460: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
+	248, // 461: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
+	251, // 462: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
+	254, // 463: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
+	264, // 464: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
+	380, // 465: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
+	382, // 466: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
+	384, // 467: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
+	387, // 468: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
+	268, // 469: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
+	270, // 470: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
+	272, // 471: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
+	275, // 472: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
+	390, // 473: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
+	391, // 474: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
+	145, // 475: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
+	146, // 476: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
+	149, // 477: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
+	152, // 478: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
+	140, // 479: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
+	141, // 480: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
+	142, // 481: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
+	395, // 482: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
+	256, // 483: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
+	403, // 484: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
+	404, // 485: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
+	407, // 486: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
+	409, // 487: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
+	411, // 488: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
+	413, // 489: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
+	435, // 490: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
+	416, // 491: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
+	424, // 492: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
+	418, // 493: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
+	430, // 494: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
+	420, // 495: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
+	433, // 496: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
+	437, // 497: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
+	441, // 498: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
+	446, // 499: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
+	448, // 500: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
+	450, // 501: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
+	452, // 502: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
+	454, // 503: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
+	456, // 504: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
+	458, // 505: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
+	461, // 506: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
+	466, // 507: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
+	463, // 508: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
+	468, // 509: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
+	496, // 510: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
+	471, // 511: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
+	473, // 512: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
+	474, // 513: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
+	475, // 514: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
+	475, // 515: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
+	477, // 516: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
+	479, // 517: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
+	482, // 518: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
+	479, // 519: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
+	479, // 520: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
+	483, // 521: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
+	486, // 522: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
+	489, // 523: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
+	491, // 524: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
+	492, // 525: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
+	492, // 526: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
+	566, // 527: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
+	568, // 528: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
+	570, // 529: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
+	572, // 530: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
+	494, // 531: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
+	498, // 532: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
+	538, // 533: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
+	500, // 534: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
+	502, // 535: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
+	519, // 536: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
+	530, // 537: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
+	532, // 538: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
+	534, // 539: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
+	536, // 540: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
+	117, // 541: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
+	540, // 542: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
+	540, // 543: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
+	542, // 544: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
+	541, // 545: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
+	547, // 546: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
+	550, // 547: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
+	552, // 548: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
+	555, // 549: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
+	207, // 550: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
+	209, // 551: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
+	209, // 552: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
+	171, // 553: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
+	173, // 554: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
+	175, // 555: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
+	177, // 556: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
+	185, // 557: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
+	187, // 558: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
+	188, // 559: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
+	189, // 560: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
+	195, // 561: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
+	197, // 562: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
+	201, // 563: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
+	204, // 564: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
+	211, // 565: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
+	212, // 566: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
+	214, // 567: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
+	220, // 568: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
+	223, // 569: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
+	224, // 570: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
+	226, // 571: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
+	227, // 572: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
+	228, // 573: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
+	234, // 574: quorate.api.v1.ClusterService.BackupUnlock:input_type -> quorate.api.v1.BackupUnlockRequest
+	229, // 575: quorate.api.v1.ClusterService.BackupAttach:input_type -> quorate.api.v1.BackupAttachRequest
+	198, // 576: quorate.api.v1.ClusterService.BackupReport:input_type -> quorate.api.v1.BackupReportRequest
+	199, // 577: quorate.api.v1.ClusterService.BackupReportSet:input_type -> quorate.api.v1.BackupReportSetRequest
+	562, // 578: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
+	558, // 579: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
+	560, // 580: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
+	362, // 581: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
+	280, // 582: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
+	282, // 583: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
+	286, // 584: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
+	288, // 585: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
+	289, // 586: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
+	293, // 587: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
+	295, // 588: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
+	297, // 589: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
+	298, // 590: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
+	299, // 591: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
+	301, // 592: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
+	302, // 593: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
+	342, // 594: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
+	344, // 595: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
+	346, // 596: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
+	348, // 597: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
+	351, // 598: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
+	357, // 599: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
+	361, // 600: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
+	136, // 601: quorate.api.v1.InventoryService.VmInventory:input_type -> quorate.api.v1.VmInventoryRequest
+	133, // 602: quorate.api.v1.InventoryService.VmUsage:input_type -> quorate.api.v1.VmUsageRequest
+	520, // 603: quorate.api.v1.UploadService.UploadBegin:input_type -> quorate.api.v1.MediumStart
+	524, // 604: quorate.api.v1.UploadService.UploadWrite:input_type -> quorate.api.v1.UploadWriteRequest
+	525, // 605: quorate.api.v1.UploadService.UploadFinish:input_type -> quorate.api.v1.UploadFinishRequest
+	526, // 606: quorate.api.v1.UploadService.UploadList:input_type -> quorate.api.v1.UploadListRequest
+	528, // 607: quorate.api.v1.UploadService.UploadCancel:input_type -> quorate.api.v1.UploadCancelRequest
+	2,   // 608: quorate.api.v1.RemovalService.NeedsShow:input_type -> quorate.api.v1.NeedsShowRequest
+	4,   // 609: quorate.api.v1.RemovalService.DiskRemove:input_type -> quorate.api.v1.DiskRemoveRequest
+	15,  // 610: quorate.api.v1.RemovalService.SanLogout:input_type -> quorate.api.v1.SanLogoutRequest
+	6,   // 611: quorate.api.v1.RemovalService.VmDiskMove:input_type -> quorate.api.v1.VmDiskMoveRequest
+	7,   // 612: quorate.api.v1.RemovalService.CsvDrain:input_type -> quorate.api.v1.CsvDrainRequest
+	8,   // 613: quorate.api.v1.RemovalService.PeerMove:input_type -> quorate.api.v1.PeerMoveRequest
+	11,  // 614: quorate.api.v1.RemovalService.VmUseCopy:input_type -> quorate.api.v1.VmUseCopyRequest
+	13,  // 615: quorate.api.v1.RemovalService.CheckpointRename:input_type -> quorate.api.v1.CheckpointRenameRequest
+	17,  // 616: quorate.api.v1.RehearsalService.RehearsalStart:input_type -> quorate.api.v1.RehearsalStartRequest
+	19,  // 617: quorate.api.v1.RehearsalService.RehearsalList:input_type -> quorate.api.v1.RehearsalListRequest
+	21,  // 618: quorate.api.v1.RehearsalService.RehearsalShow:input_type -> quorate.api.v1.RehearsalRequest
+	21,  // 619: quorate.api.v1.RehearsalService.RehearsalScreenshot:input_type -> quorate.api.v1.RehearsalRequest
+	540, // 620: quorate.api.v1.RehearsalService.RehearsalVnc:input_type -> quorate.api.v1.Chunk
+	21,  // 621: quorate.api.v1.RehearsalService.RehearsalEnd:input_type -> quorate.api.v1.RehearsalRequest
+	21,  // 622: quorate.api.v1.RehearsalService.RehearsalRemove:input_type -> quorate.api.v1.RehearsalRequest
+	25,  // 623: quorate.api.v1.HealthService.ProblemAcknowledge:input_type -> quorate.api.v1.ProblemAcknowledgeRequest
+	26,  // 624: quorate.api.v1.HealthService.ProblemUnacknowledge:input_type -> quorate.api.v1.ProblemUnacknowledgeRequest
+	28,  // 625: quorate.api.v1.SpaceService.VolumeContents:input_type -> quorate.api.v1.VolumeContentsRequest
+	31,  // 626: quorate.api.v1.HistoryService.History:input_type -> quorate.api.v1.HistoryRequest
+	35,  // 627: quorate.api.v1.HistoryService.Slowness:input_type -> quorate.api.v1.SlownessRequest
+	40,  // 628: quorate.api.v1.HistoryService.HistoryList:input_type -> quorate.api.v1.HistoryListRequest
+	42,  // 629: quorate.api.v1.HistoryService.HistoryFetch:input_type -> quorate.api.v1.HistoryFrames
+	45,  // 630: quorate.api.v1.RecordService.RecordSearch:input_type -> quorate.api.v1.RecordSearchRequest
+	46,  // 631: quorate.api.v1.RecordService.RecordShow:input_type -> quorate.api.v1.RecordShowRequest
+	49,  // 632: quorate.api.v1.RecordService.RecordSet:input_type -> quorate.api.v1.RecordSetRequest
+	51,  // 633: quorate.api.v1.RecordService.SyslogSet:input_type -> quorate.api.v1.SyslogSetRequest
+	52,  // 634: quorate.api.v1.RecordService.SyslogTest:input_type -> quorate.api.v1.SyslogTestRequest
+	55,  // 635: quorate.api.v1.RecordService.SyslogRemove:input_type -> quorate.api.v1.SyslogRemoveRequest
+	57,  // 636: quorate.api.v1.RecordService.RecordCopy:input_type -> quorate.api.v1.RecordCopyRequest
+	483, // 637: quorate.api.v1.FailoverService.ReplicaFailoverCheck:input_type -> quorate.api.v1.ReplicaFailoverRequest
+	174, // 638: quorate.api.v1.NotificationService.NotifyTargetSet:input_type -> quorate.api.v1.NotifyTargetSetRequest
+	60,  // 639: quorate.api.v1.QuotaService.QuotaList:input_type -> quorate.api.v1.QuotaListRequest
+	62,  // 640: quorate.api.v1.QuotaService.QuotaSet:input_type -> quorate.api.v1.QuotaSetRequest
+	63,  // 641: quorate.api.v1.QuotaService.QuotaRemove:input_type -> quorate.api.v1.QuotaRemoveRequest
+	574, // 642: quorate.api.v1.OwnerService.OwnerConfirm:input_type -> quorate.api.v1.OwnerConfirmRequest
+	576, // 643: quorate.api.v1.NetworkPlanService.NetworkPlanShow:input_type -> quorate.api.v1.NetworkPlanShowRequest
+	576, // 644: quorate.api.v1.NetworkPlanService.NetworkPlanDetect:input_type -> quorate.api.v1.NetworkPlanShowRequest
+	578, // 645: quorate.api.v1.NetworkPlanService.NetworkPlanCheck:input_type -> quorate.api.v1.NetworkPlanRequest
+	578, // 646: quorate.api.v1.NetworkPlanService.NetworkPlanApply:input_type -> quorate.api.v1.NetworkPlanRequest
+	576, // 647: quorate.api.v1.NetworkPlanService.NetworkPlanRemove:input_type -> quorate.api.v1.NetworkPlanShowRequest
+	580, // 648: quorate.api.v1.NetworkPlanService.NetworkSurvey:input_type -> quorate.api.v1.NetworkSurveyRequest
+	668, // 649: quorate.api.v1.NetworkPlanService.NetworkProbe:input_type -> quorate.netplan.v1.Proof
+	581, // 650: quorate.api.v1.NetworkPlanService.NetworkTrial:input_type -> quorate.api.v1.NetworkTrialRequest
+	583, // 651: quorate.api.v1.SetupService.ServerIntroduce:input_type -> quorate.api.v1.ServerIntroduceRequest
+	584, // 652: quorate.api.v1.SetupService.ServersInspect:input_type -> quorate.api.v1.ServersInspectRequest
+	587, // 653: quorate.api.v1.SetupService.ServersPrepare:input_type -> quorate.api.v1.ServersPrepareRequest
+	588, // 654: quorate.api.v1.ServerService.ServerShow:input_type -> quorate.api.v1.ServerShowRequest
+	592, // 655: quorate.api.v1.ServerService.ServerUpdates:input_type -> quorate.api.v1.ServerUpdatesRequest
+	592, // 656: quorate.api.v1.ServerService.ServerUpdatesRefresh:input_type -> quorate.api.v1.ServerUpdatesRequest
+	595, // 657: quorate.api.v1.ServerService.ServerPower:input_type -> quorate.api.v1.ServerPowerRequest
+	642, // 658: quorate.api.v1.ServerService.BootDiskList:input_type -> quorate.api.v1.BootDiskListRequest
+	646, // 659: quorate.api.v1.ServerService.BootDiskAdd:input_type -> quorate.api.v1.BootDiskAddRequest
+	647, // 660: quorate.api.v1.ServerService.BootDiskDrop:input_type -> quorate.api.v1.BootDiskDropRequest
+	599, // 661: quorate.api.v1.ServerService.UpsShow:input_type -> quorate.api.v1.UpsShowRequest
+	598, // 662: quorate.api.v1.ServerService.UpsSet:input_type -> quorate.api.v1.UpsSettings
+	602, // 663: quorate.api.v1.ServerService.UpsRemove:input_type -> quorate.api.v1.UpsRemoveRequest
+	598, // 664: quorate.api.v1.ServerService.UpsTry:input_type -> quorate.api.v1.UpsSettings
+	604, // 665: quorate.api.v1.ServerService.ServerSettingsShow:input_type -> quorate.api.v1.ServerSettingsShowRequest
+	597, // 666: quorate.api.v1.ServerService.ServerSettingsSet:input_type -> quorate.api.v1.ServerSettings
+	607, // 667: quorate.api.v1.ServerService.ServerSettingsTry:input_type -> quorate.api.v1.ServerSettingsTryRequest
+	608, // 668: quorate.api.v1.CertificateService.ConsoleCertificateShow:input_type -> quorate.api.v1.ConsoleCertificateShowRequest
+	610, // 669: quorate.api.v1.CertificateService.ConsoleCertificateSet:input_type -> quorate.api.v1.ConsoleCertificateSetRequest
+	611, // 670: quorate.api.v1.CertificateService.ConsoleCertificateRequest:input_type -> quorate.api.v1.ConsoleCertificateRequestRequest
+	612, // 671: quorate.api.v1.CertificateService.ConsoleCertificateOrder:input_type -> quorate.api.v1.ConsoleCertificateOrderRequest
+	613, // 672: quorate.api.v1.CertificateService.ConsoleCertificateRemove:input_type -> quorate.api.v1.ConsoleCertificateRemoveRequest
+	614, // 673: quorate.api.v1.CertificateService.AcmeRespond:input_type -> quorate.api.v1.AcmeRespondRequest
+	617, // 674: quorate.api.v1.EstateService.EstateSourceAdd:input_type -> quorate.api.v1.EstateSourceSettings
+	617, // 675: quorate.api.v1.EstateService.EstateSourceSet:input_type -> quorate.api.v1.EstateSourceSettings
+	617, // 676: quorate.api.v1.EstateService.EstateSourceReach:input_type -> quorate.api.v1.EstateSourceSettings
+	619, // 677: quorate.api.v1.EstateService.EstateSourceRemove:input_type -> quorate.api.v1.EstateSourceRemoveRequest
+	616, // 678: quorate.api.v1.EstateService.EstateShow:input_type -> quorate.api.v1.EstateEmpty
+	623, // 679: quorate.api.v1.EstateService.EstateList:input_type -> quorate.api.v1.EstateListRequest
+	629, // 680: quorate.api.v1.EstateService.EstateChoose:input_type -> quorate.api.v1.EstateChooseRequest
+	630, // 681: quorate.api.v1.EstateService.EstateCheck:input_type -> quorate.api.v1.EstatePlan
+	630, // 682: quorate.api.v1.EstateService.EstateRequests:input_type -> quorate.api.v1.EstatePlan
+	630, // 683: quorate.api.v1.EstateService.EstateImport:input_type -> quorate.api.v1.EstatePlan
+	616, // 684: quorate.api.v1.EstateService.EstateResume:input_type -> quorate.api.v1.EstateEmpty
+	616, // 685: quorate.api.v1.EstateService.EstateCancel:input_type -> quorate.api.v1.EstateEmpty
+	635, // 686: quorate.api.v1.ApplianceService.ImageUploadBegin:input_type -> quorate.api.v1.ImageUploadBeginRequest
+	636, // 687: quorate.api.v1.ApplianceService.ImageUploadWrite:input_type -> quorate.api.v1.ImageUploadWriteRequest
+	637, // 688: quorate.api.v1.ApplianceService.ImageUploadFinish:input_type -> quorate.api.v1.ImageUploadFinishRequest
+	638, // 689: quorate.api.v1.ApplianceService.ImageUploadShow:input_type -> quorate.api.v1.ImageUploadShowRequest
+	640, // 690: quorate.api.v1.ApplianceService.ProbeGuest:input_type -> quorate.api.v1.ProbeGuestRequest
+	67,  // 691: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
+	69,  // 692: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
+	319, // 693: quorate.api.v1.LoginService.Login:output_type -> quorate.api.v1.LoginResponse
+	307, // 694: quorate.api.v1.AccountService.AccountList:output_type -> quorate.api.v1.AccountListResponse
+	305, // 695: quorate.api.v1.AccountService.AccountAdd:output_type -> quorate.api.v1.AccountInfo
+	305, // 696: quorate.api.v1.AccountService.AccountSet:output_type -> quorate.api.v1.AccountInfo
+	311, // 697: quorate.api.v1.AccountService.AccountRemove:output_type -> quorate.api.v1.AccountRemoveResponse
+	313, // 698: quorate.api.v1.AccountService.OwnAccount:output_type -> quorate.api.v1.OwnAccountResponse
+	315, // 699: quorate.api.v1.AccountService.OwnPasswordSet:output_type -> quorate.api.v1.OwnPasswordSetResponse
+	317, // 700: quorate.api.v1.AccountService.OwnSecondFactorSet:output_type -> quorate.api.v1.OwnSecondFactorSetResponse
+	323, // 701: quorate.api.v1.AccountService.DirectoryList:output_type -> quorate.api.v1.DirectoryListResponse
+	320, // 702: quorate.api.v1.AccountService.DirectorySet:output_type -> quorate.api.v1.DirectoryInfo
+	326, // 703: quorate.api.v1.AccountService.DirectoryRemove:output_type -> quorate.api.v1.DirectoryRemoveResponse
+	320, // 704: quorate.api.v1.AccountService.DirectoryGrant:output_type -> quorate.api.v1.DirectoryInfo
+	329, // 705: quorate.api.v1.AccountService.DirectoryLookup:output_type -> quorate.api.v1.DirectoryLookupResponse
+	331, // 706: quorate.api.v1.AccountService.DirectoryCheck:output_type -> quorate.api.v1.DirectoryCheckResponse
+	331, // 707: quorate.api.v1.AccountService.DirectoryProbe:output_type -> quorate.api.v1.DirectoryCheckResponse
+	335, // 708: quorate.api.v1.AccountService.SignInPolicyShow:output_type -> quorate.api.v1.SignInPolicyInfo
+	335, // 709: quorate.api.v1.AccountService.SignInPolicySet:output_type -> quorate.api.v1.SignInPolicyInfo
+	337, // 710: quorate.api.v1.AccountService.SessionList:output_type -> quorate.api.v1.SessionListResponse
+	337, // 711: quorate.api.v1.AccountService.SessionEnd:output_type -> quorate.api.v1.SessionListResponse
+	341, // 712: quorate.api.v1.AccountService.SignInReport:output_type -> quorate.api.v1.SignInReportResponse
+	72,  // 713: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
+	78,  // 714: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
+	81,  // 715: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
+	84,  // 716: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
+	88,  // 717: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
+	90,  // 718: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
+	92,  // 719: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
+	94,  // 720: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
+	96,  // 721: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
+	100, // 722: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
+	103, // 723: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
+	107, // 724: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
+	98,  // 725: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
+	114, // 726: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
+	131, // 727: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
+	116, // 728: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
+	545, // 729: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
+	548, // 730: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
+	414, // 731: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
+	427, // 732: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
+	429, // 733: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
+	423, // 734: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
+	240, // 735: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
+	181, // 736: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
+	217, // 737: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
+	193, // 738: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
+	354, // 739: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
+	356, // 740: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
+	232, // 741: quorate.api.v1.NodeService.ImportRead:output_type -> quorate.api.v1.ImportReadResponse
+	121, // 742: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
+	123, // 743: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
+	119, // 744: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
+	119, // 745: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
+	154, // 746: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
+	156, // 747: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
+	158, // 748: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
+	162, // 749: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
+	242, // 750: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
+	165, // 751: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
+	163, // 752: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
+	168, // 753: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
+	238, // 754: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
+	244, // 755: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
+	246, // 756: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
+	249, // 757: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
+	252, // 758: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
+	255, // 759: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
+	267, // 760: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
+	381, // 761: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
+	383, // 762: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
+	386, // 763: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
+	388, // 764: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
+	269, // 765: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
+	271, // 766: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
+	273, // 767: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
+	276, // 768: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
+	392, // 769: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
+	392, // 770: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
+	147, // 771: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
+	147, // 772: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
+	150, // 773: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
+	153, // 774: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
+	143, // 775: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
+	143, // 776: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
+	143, // 777: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
+	396, // 778: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
+	257, // 779: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
+	406, // 780: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
+	405, // 781: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
+	408, // 782: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
+	410, // 783: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
+	412, // 784: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
+	414, // 785: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
+	436, // 786: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
+	417, // 787: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
+	425, // 788: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
+	419, // 789: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
+	431, // 790: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
+	421, // 791: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
+	434, // 792: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
+	440, // 793: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
+	443, // 794: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
+	447, // 795: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
+	449, // 796: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
+	451, // 797: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
+	453, // 798: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
+	455, // 799: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
+	457, // 800: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
+	459, // 801: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
+	462, // 802: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
+	467, // 803: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
+	464, // 804: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
+	469, // 805: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
+	497, // 806: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
+	472, // 807: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
+	470, // 808: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
+	470, // 809: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
+	470, // 810: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
+	470, // 811: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
+	478, // 812: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
+	481, // 813: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
+	476, // 814: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
+	476, // 815: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
+	476, // 816: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
+	487, // 817: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
+	487, // 818: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
+	490, // 819: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
+	488, // 820: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
+	493, // 821: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
+	564, // 822: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
+	567, // 823: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
+	569, // 824: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
+	571, // 825: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
+	573, // 826: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
+	495, // 827: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
+	499, // 828: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
+	539, // 829: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
+	501, // 830: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
+	514, // 831: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
+	522, // 832: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
+	531, // 833: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
+	533, // 834: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
+	535, // 835: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	537, // 836: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
+	118, // 837: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
+	540, // 838: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
+	540, // 839: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
+	557, // 840: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	557, // 841: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	548, // 842: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
+	551, // 843: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
+	553, // 844: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
+	556, // 845: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
+	208, // 846: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
+	210, // 847: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
+	210, // 848: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
+	172, // 849: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
+	170, // 850: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
+	176, // 851: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
+	178, // 852: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
+	186, // 853: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
+	182, // 854: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
+	182, // 855: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
+	190, // 856: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
+	196, // 857: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
+	194, // 858: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
+	202, // 859: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
+	205, // 860: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
+	213, // 861: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
+	213, // 862: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
+	215, // 863: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
+	221, // 864: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
+	218, // 865: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
+	225, // 866: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
+	218, // 867: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
+	236, // 868: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
+	236, // 869: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
+	235, // 870: quorate.api.v1.ClusterService.BackupUnlock:output_type -> quorate.api.v1.BackupUnlockResponse
+	230, // 871: quorate.api.v1.ClusterService.BackupAttach:output_type -> quorate.api.v1.BackupAttachResponse
+	200, // 872: quorate.api.v1.ClusterService.BackupReport:output_type -> quorate.api.v1.BackupReportResponse
+	200, // 873: quorate.api.v1.ClusterService.BackupReportSet:output_type -> quorate.api.v1.BackupReportResponse
+	563, // 874: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
+	559, // 875: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
+	561, // 876: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
+	363, // 877: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
+	281, // 878: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
+	283, // 879: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
+	287, // 880: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
+	290, // 881: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
+	290, // 882: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
+	294, // 883: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
+	296, // 884: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
+	119, // 885: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
+	119, // 886: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
+	300, // 887: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
+	300, // 888: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
+	303, // 889: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
+	343, // 890: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
+	345, // 891: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
+	347, // 892: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
+	349, // 893: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
+	352, // 894: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
+	358, // 895: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
+	119, // 896: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
+	137, // 897: quorate.api.v1.InventoryService.VmInventory:output_type -> quorate.api.v1.VmInventoryResponse
+	134, // 898: quorate.api.v1.InventoryService.VmUsage:output_type -> quorate.api.v1.VmUsageResponse
+	523, // 899: quorate.api.v1.UploadService.UploadBegin:output_type -> quorate.api.v1.UploadInfo
+	523, // 900: quorate.api.v1.UploadService.UploadWrite:output_type -> quorate.api.v1.UploadInfo
+	522, // 901: quorate.api.v1.UploadService.UploadFinish:output_type -> quorate.api.v1.MediaAddResponse
+	527, // 902: quorate.api.v1.UploadService.UploadList:output_type -> quorate.api.v1.UploadListResponse
+	529, // 903: quorate.api.v1.UploadService.UploadCancel:output_type -> quorate.api.v1.UploadCancelResponse
+	3,   // 904: quorate.api.v1.RemovalService.NeedsShow:output_type -> quorate.api.v1.NeedsShowResponse
+	5,   // 905: quorate.api.v1.RemovalService.DiskRemove:output_type -> quorate.api.v1.DiskRemoveResponse
+	16,  // 906: quorate.api.v1.RemovalService.SanLogout:output_type -> quorate.api.v1.SanLogoutResponse
+	118, // 907: quorate.api.v1.RemovalService.VmDiskMove:output_type -> quorate.api.v1.StorageUpdate
+	9,   // 908: quorate.api.v1.RemovalService.CsvDrain:output_type -> quorate.api.v1.VolumeDrainUpdate
+	9,   // 909: quorate.api.v1.RemovalService.PeerMove:output_type -> quorate.api.v1.VolumeDrainUpdate
+	12,  // 910: quorate.api.v1.RemovalService.VmUseCopy:output_type -> quorate.api.v1.VmUseCopyResponse
+	14,  // 911: quorate.api.v1.RemovalService.CheckpointRename:output_type -> quorate.api.v1.CheckpointRenameResponse
+	18,  // 912: quorate.api.v1.RehearsalService.RehearsalStart:output_type -> quorate.api.v1.RehearsalStartResponse
+	20,  // 913: quorate.api.v1.RehearsalService.RehearsalList:output_type -> quorate.api.v1.RehearsalListResponse
+	23,  // 914: quorate.api.v1.RehearsalService.RehearsalShow:output_type -> quorate.api.v1.Rehearsal
+	535, // 915: quorate.api.v1.RehearsalService.RehearsalScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	540, // 916: quorate.api.v1.RehearsalService.RehearsalVnc:output_type -> quorate.api.v1.Chunk
+	23,  // 917: quorate.api.v1.RehearsalService.RehearsalEnd:output_type -> quorate.api.v1.Rehearsal
+	22,  // 918: quorate.api.v1.RehearsalService.RehearsalRemove:output_type -> quorate.api.v1.RehearsalRemoveResponse
+	263, // 919: quorate.api.v1.HealthService.ProblemAcknowledge:output_type -> quorate.api.v1.ProblemInfo
+	27,  // 920: quorate.api.v1.HealthService.ProblemUnacknowledge:output_type -> quorate.api.v1.ProblemUnacknowledgeResponse
+	29,  // 921: quorate.api.v1.SpaceService.VolumeContents:output_type -> quorate.api.v1.VolumeContentsResponse
+	32,  // 922: quorate.api.v1.HistoryService.History:output_type -> quorate.api.v1.HistoryResponse
+	36,  // 923: quorate.api.v1.HistoryService.Slowness:output_type -> quorate.api.v1.SlownessResponse
+	42,  // 924: quorate.api.v1.HistoryService.HistoryList:output_type -> quorate.api.v1.HistoryFrames
+	42,  // 925: quorate.api.v1.HistoryService.HistoryFetch:output_type -> quorate.api.v1.HistoryFrames
+	44,  // 926: quorate.api.v1.RecordService.RecordSearch:output_type -> quorate.api.v1.RecordEntry
+	47,  // 927: quorate.api.v1.RecordService.RecordShow:output_type -> quorate.api.v1.RecordInfo
+	47,  // 928: quorate.api.v1.RecordService.RecordSet:output_type -> quorate.api.v1.RecordInfo
+	50,  // 929: quorate.api.v1.RecordService.SyslogSet:output_type -> quorate.api.v1.SyslogInfo
+	53,  // 930: quorate.api.v1.RecordService.SyslogTest:output_type -> quorate.api.v1.SyslogTestResponse
+	50,  // 931: quorate.api.v1.RecordService.SyslogRemove:output_type -> quorate.api.v1.SyslogInfo
+	58,  // 932: quorate.api.v1.RecordService.RecordCopy:output_type -> quorate.api.v1.RecordCopyResponse
+	484, // 933: quorate.api.v1.FailoverService.ReplicaFailoverCheck:output_type -> quorate.api.v1.ReplicaFailoverCheckResponse
+	170, // 934: quorate.api.v1.NotificationService.NotifyTargetSet:output_type -> quorate.api.v1.NotifyInfo
+	61,  // 935: quorate.api.v1.QuotaService.QuotaList:output_type -> quorate.api.v1.QuotaListResponse
+	59,  // 936: quorate.api.v1.QuotaService.QuotaSet:output_type -> quorate.api.v1.QuotaInfo
+	64,  // 937: quorate.api.v1.QuotaService.QuotaRemove:output_type -> quorate.api.v1.QuotaRemoveResponse
+	575, // 938: quorate.api.v1.OwnerService.OwnerConfirm:output_type -> quorate.api.v1.OwnerConfirmResponse
+	577, // 939: quorate.api.v1.NetworkPlanService.NetworkPlanShow:output_type -> quorate.api.v1.NetworkPlanInfo
+	577, // 940: quorate.api.v1.NetworkPlanService.NetworkPlanDetect:output_type -> quorate.api.v1.NetworkPlanInfo
+	579, // 941: quorate.api.v1.NetworkPlanService.NetworkPlanCheck:output_type -> quorate.api.v1.NetworkPlanResponse
+	579, // 942: quorate.api.v1.NetworkPlanService.NetworkPlanApply:output_type -> quorate.api.v1.NetworkPlanResponse
+	579, // 943: quorate.api.v1.NetworkPlanService.NetworkPlanRemove:output_type -> quorate.api.v1.NetworkPlanResponse
+	664, // 944: quorate.api.v1.NetworkPlanService.NetworkSurvey:output_type -> quorate.netplan.v1.ServerNetworks
+	669, // 945: quorate.api.v1.NetworkPlanService.NetworkProbe:output_type -> quorate.netplan.v1.ProofReport
+	582, // 946: quorate.api.v1.NetworkPlanService.NetworkTrial:output_type -> quorate.api.v1.NetworkTrialResponse
+	78,  // 947: quorate.api.v1.SetupService.ServerIntroduce:output_type -> quorate.api.v1.EnrollResponse
+	585, // 948: quorate.api.v1.SetupService.ServersInspect:output_type -> quorate.api.v1.ServersInspectResponse
+	606, // 949: quorate.api.v1.SetupService.ServersPrepare:output_type -> quorate.api.v1.ServerSettingsInfo
+	589, // 950: quorate.api.v1.ServerService.ServerShow:output_type -> quorate.api.v1.ServerInfo
+	593, // 951: quorate.api.v1.ServerService.ServerUpdates:output_type -> quorate.api.v1.ServerUpdatesResponse
+	593, // 952: quorate.api.v1.ServerService.ServerUpdatesRefresh:output_type -> quorate.api.v1.ServerUpdatesResponse
+	596, // 953: quorate.api.v1.ServerService.ServerPower:output_type -> quorate.api.v1.ServerPowerResponse
+	643, // 954: quorate.api.v1.ServerService.BootDiskList:output_type -> quorate.api.v1.BootDisks
+	643, // 955: quorate.api.v1.ServerService.BootDiskAdd:output_type -> quorate.api.v1.BootDisks
+	643, // 956: quorate.api.v1.ServerService.BootDiskDrop:output_type -> quorate.api.v1.BootDisks
+	600, // 957: quorate.api.v1.ServerService.UpsShow:output_type -> quorate.api.v1.UpsInfo
+	600, // 958: quorate.api.v1.ServerService.UpsSet:output_type -> quorate.api.v1.UpsInfo
+	603, // 959: quorate.api.v1.ServerService.UpsRemove:output_type -> quorate.api.v1.UpsRemoveResponse
+	601, // 960: quorate.api.v1.ServerService.UpsTry:output_type -> quorate.api.v1.UpsReading
+	606, // 961: quorate.api.v1.ServerService.ServerSettingsShow:output_type -> quorate.api.v1.ServerSettingsInfo
+	606, // 962: quorate.api.v1.ServerService.ServerSettingsSet:output_type -> quorate.api.v1.ServerSettingsInfo
+	606, // 963: quorate.api.v1.ServerService.ServerSettingsTry:output_type -> quorate.api.v1.ServerSettingsInfo
+	609, // 964: quorate.api.v1.CertificateService.ConsoleCertificateShow:output_type -> quorate.api.v1.ConsoleCertificateInfo
+	609, // 965: quorate.api.v1.CertificateService.ConsoleCertificateSet:output_type -> quorate.api.v1.ConsoleCertificateInfo
+	609, // 966: quorate.api.v1.CertificateService.ConsoleCertificateRequest:output_type -> quorate.api.v1.ConsoleCertificateInfo
+	609, // 967: quorate.api.v1.CertificateService.ConsoleCertificateOrder:output_type -> quorate.api.v1.ConsoleCertificateInfo
+	609, // 968: quorate.api.v1.CertificateService.ConsoleCertificateRemove:output_type -> quorate.api.v1.ConsoleCertificateInfo
+	615, // 969: quorate.api.v1.CertificateService.AcmeRespond:output_type -> quorate.api.v1.AcmeRespondResponse
+	618, // 970: quorate.api.v1.EstateService.EstateSourceAdd:output_type -> quorate.api.v1.EstateSourceInfo
+	618, // 971: quorate.api.v1.EstateService.EstateSourceSet:output_type -> quorate.api.v1.EstateSourceInfo
+	616, // 972: quorate.api.v1.EstateService.EstateSourceReach:output_type -> quorate.api.v1.EstateEmpty
+	616, // 973: quorate.api.v1.EstateService.EstateSourceRemove:output_type -> quorate.api.v1.EstateEmpty
+	620, // 974: quorate.api.v1.EstateService.EstateShow:output_type -> quorate.api.v1.EstateInfo
+	624, // 975: quorate.api.v1.EstateService.EstateList:output_type -> quorate.api.v1.EstateListing
+	616, // 976: quorate.api.v1.EstateService.EstateChoose:output_type -> quorate.api.v1.EstateEmpty
+	631, // 977: quorate.api.v1.EstateService.EstateCheck:output_type -> quorate.api.v1.EstateForecast
+	633, // 978: quorate.api.v1.EstateService.EstateRequests:output_type -> quorate.api.v1.EstateRequestsResponse
+	631, // 979: quorate.api.v1.EstateService.EstateImport:output_type -> quorate.api.v1.EstateForecast
+	631, // 980: quorate.api.v1.EstateService.EstateResume:output_type -> quorate.api.v1.EstateForecast
+	616, // 981: quorate.api.v1.EstateService.EstateCancel:output_type -> quorate.api.v1.EstateEmpty
+	639, // 982: quorate.api.v1.ApplianceService.ImageUploadBegin:output_type -> quorate.api.v1.ImageUpload
+	639, // 983: quorate.api.v1.ApplianceService.ImageUploadWrite:output_type -> quorate.api.v1.ImageUpload
+	639, // 984: quorate.api.v1.ApplianceService.ImageUploadFinish:output_type -> quorate.api.v1.ImageUpload
+	639, // 985: quorate.api.v1.ApplianceService.ImageUploadShow:output_type -> quorate.api.v1.ImageUpload
+	641, // 986: quorate.api.v1.ApplianceService.ProbeGuest:output_type -> quorate.api.v1.ProbeGuestResponse
+	691, // [691:987] is the sub-list for method output_type
+	395, // [395:691] is the sub-list for method input_type
+	394, // [394:395] is the sub-list for extension type_name
+	389, // [389:394] is the sub-list for extension extendee
+	0,   // [0:389] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_apipb_api_proto_init() }
@@ -49521,13 +49655,13 @@ func file_cluster_api_apipb_api_proto_init() {
 	file_cluster_api_apipb_api_proto_msgTypes[323].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[333].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[361].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[382].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[388].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[437].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[440].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[472].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[480].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[500].OneofWrappers = []any{
+	file_cluster_api_apipb_api_proto_msgTypes[383].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[389].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[438].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[441].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[473].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[481].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[501].OneofWrappers = []any{
 		(*VmChangeRequest_Set)(nil),
 		(*VmChangeRequest_AddDisk)(nil),
 		(*VmChangeRequest_SetDisk)(nil),
@@ -49537,21 +49671,21 @@ func file_cluster_api_apipb_api_proto_init() {
 		(*VmChangeRequest_SetCard)(nil),
 		(*VmChangeRequest_RemoveCard)(nil),
 	}
-	file_cluster_api_apipb_api_proto_msgTypes[501].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[502].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[506].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[510].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[541].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[553].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[570].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[599].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[503].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[507].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[511].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[542].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[554].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[571].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[600].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_apipb_api_proto_rawDesc), len(file_cluster_api_apipb_api_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   660,
+			NumMessages:   661,
 			NumExtensions: 5,
 			NumServices:   23,
 		},

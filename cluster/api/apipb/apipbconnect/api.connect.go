@@ -2560,7 +2560,7 @@ type ClusterServiceClient interface {
 	RuleRemove(context.Context, *connect.Request[apipb.RuleRemoveRequest]) (*connect.Response[apipb.RuleRemoveResponse], error)
 	// Explain returns the node on which a group would start, and why the others were rejected.
 	Explain(context.Context, *connect.Request[apipb.ExplainRequest]) (*connect.Response[apipb.ExplainResponse], error)
-	// Plan returns where groups and volumes would move if the given nodes failed now.
+	// Plan returns where groups and volumes would move if the given nodes failed now, or what an outage of networks would do to them.
 	Plan(context.Context, *connect.Request[apipb.PlanRequest]) (*connect.Response[apipb.PlanResponse], error)
 	// PlacementSet sets how much of each node's capacity VMs may use, and the failover reserve.
 	PlacementSet(context.Context, *connect.Request[apipb.PlacementSetRequest]) (*connect.Response[apipb.PlacementInfo], error)
@@ -4776,7 +4776,7 @@ type ClusterServiceHandler interface {
 	RuleRemove(context.Context, *connect.Request[apipb.RuleRemoveRequest]) (*connect.Response[apipb.RuleRemoveResponse], error)
 	// Explain returns the node on which a group would start, and why the others were rejected.
 	Explain(context.Context, *connect.Request[apipb.ExplainRequest]) (*connect.Response[apipb.ExplainResponse], error)
-	// Plan returns where groups and volumes would move if the given nodes failed now.
+	// Plan returns where groups and volumes would move if the given nodes failed now, or what an outage of networks would do to them.
 	Plan(context.Context, *connect.Request[apipb.PlanRequest]) (*connect.Response[apipb.PlanResponse], error)
 	// PlacementSet sets how much of each node's capacity VMs may use, and the failover reserve.
 	PlacementSet(context.Context, *connect.Request[apipb.PlacementSetRequest]) (*connect.Response[apipb.PlacementInfo], error)
