@@ -71,7 +71,9 @@ var pure = map[string][]string{
 	"protection":          nil,
 	"protection/schedule": {"quorate/internal/quantity", "golang.org/x/text/unicode/norm"},
 
-	"cluster/notify": {"quorate/cluster", "quorate/disk", "quorate/cluster/clusterpb", "google.golang.org/protobuf/"},
+	"cluster/notify": {
+		"quorate/cluster", "quorate/disk", "quorate/cluster/clusterpb", "quorate/internal/message/messagepb", "google.golang.org/protobuf/",
+	},
 
 	"resources/vm/appliance": {"quorate/internal/edited", "quorate/internal/charset"},
 

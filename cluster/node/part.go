@@ -220,6 +220,10 @@ func (m *part) start(fresh bool) error {
 	m.wg.Go(func() { notifier.Journal(m.ctx, m, m.db, opt.EventsPath(), m.log.Named("events")) })
 	notices := &notifier.Notifier{Cluster: m, DB: m.db, Leads: func() bool { return m.leaderStatus().IsLeader }, Log: m.log.Named("notify")}
 	m.wg.Go(func() { notices.Run(m.ctx) })
+	outages := &notifier.OutageReporter{
+		Cluster: m, DB: m.db, Node: m.id.NodeName, Observe: m.admin.Observe, Path: opt.OutagesPath(m.id.ClusterID), Log: m.log.Named("notify"),
+	}
+	m.wg.Go(func() { outages.Run(m.ctx) })
 	return nil
 }
 

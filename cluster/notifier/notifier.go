@@ -1,5 +1,5 @@
 // Package notifier delivers event notifications by e-mail and webhook while this node is the leader, and
-// writes all events to this node's log.
+// writes all events to this node's log. Every node also reports its own outages (OutageReporter).
 //
 // cluster/node runs it, and cluster/api uses it for test notifications. Package notify decides what is sent.
 // Each target has its own goroutine, so a hung target does not block the others.

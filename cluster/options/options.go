@@ -217,6 +217,11 @@ func (o Node) IncarnationPath() string { return filepath.Join(o.StateDir, "incar
 // EventsPath has the number of the last event that was written to the log.
 func (o Node) EventsPath() string { return filepath.Join(o.StateDir, "events-logged") }
 
+// OutagesPath has the outages of this node that are in progress or not reported yet. The node may join another cluster later.
+func (o Node) OutagesPath(clusterID string) string {
+	return filepath.Join(o.StateDir, "outages-"+clusterID+".json")
+}
+
 // HistoryDir holds this node's copy of the history of load, in a directory for each cluster.
 func (o Node) HistoryDir() string { return filepath.Join(o.StateDir, "history") }
 

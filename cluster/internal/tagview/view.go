@@ -18,6 +18,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
 )
 
@@ -91,6 +92,12 @@ func (v *View) seesSince(name string, atMs int64) bool {
 }
 
 func (v *View) seesEvent(e *apipb.Event) bool {
+	if e.Kind == catalog.NodeHeldVMs.Kind { // its subject is the node, and Redact hides the other VMs that it lists
+		return slices.ContainsFunc(e.CodedText.Text(e.Text).Message().Values, func(value message.Value) bool {
+			return value.Type == message.TypeVM &&
+				slices.ContainsFunc(value.Texts(), func(name string) bool { return v.Sees(name) && e.Id >= v.vms[name].event })
+		})
+	}
 	return catalog.ScopeOf(e.Kind) == catalog.OfVM && v.Sees(e.Subject) && e.Id >= v.vms[e.Subject].event
 }
 

@@ -144,3 +144,22 @@ func TestNeighbourThatSlowsAVMDownIsNotNamed(t *testing.T) {
 		t.Errorf("a user by tag gets %s, want the volume and the own VM, and not the neighbour's name", text)
 	}
 }
+
+func TestHoldIsShownOnlyWithAVisibleVM(t *testing.T) {
+	v := shopView()
+	held := func(vms ...string) *apipb.Event {
+		e := &apipb.Event{Id: 9, Kind: catalog.NodeHeldVMs.Kind, Subject: "s1"}
+		e.Text, e.CodedText = messagepb.Split(catalog.NodeHeldVMs.With("s1", "3s", message.ListOf(vms, ", ")))
+		return e
+	}
+	if v.Shows(held("pay")) {
+		t.Error("the hold of another user's VM is shown")
+	}
+	e := held("pay", "web")
+	if !v.Shows(e) {
+		t.Error("the hold of the user's VM is not shown")
+	}
+	if v.Filter(e); !strings.HasSuffix(e.Text, ": (another VM), web") {
+		t.Errorf("the event is %q, want only web named", e.Text)
+	}
+}
