@@ -40,6 +40,7 @@ func Problems(s *apipb.StatusResponse) (out []*apipb.ProblemInfo) {
 		groupProblem(g, add)
 		checkpointProblem(g, add)
 	}
+	heldVMsProblem(s.Groups, add)
 	hardwareProblems(s.Groups, add)
 	stopTimeoutProblem(s.Groups, add)
 	for _, n := range s.Networks {
@@ -124,6 +125,10 @@ func nodeProblem(n *apipb.NodeInfo, add problemAdder) {
 	state := n.State
 	if (state == "down" || state == "fencing") && stoppedWhileDrained(n) {
 		state = "stopped"
+	}
+	if problem := outageProblem(n); !problem.IsZero() {
+		add(n.Name, problem)
+		state = "" // it replaces the problem of the state
 	}
 	switch state {
 	case "stopped":

@@ -120,6 +120,7 @@ func Node(s *pb.State, n *pb.Node, vote bool) *apipb.NodeInfo {
 		out.State = "silent"
 		out.Reason, out.CodedReason = withoutDuration(n.Held), nil
 	}
+	addNodeOutage(s, n, out, time.Now())
 	for _, a := range n.Addresses {
 		out.Addresses = append(out.Addresses, &apipb.Address{Network: a.Network, Host: a.Host})
 	}
@@ -262,6 +263,7 @@ func Group(s *pb.State, g *pb.Group) *apipb.GroupInfo {
 		out.MigratingTo = cluster.NodeName(s, g.Migration.To)
 	}
 	addSavedState(s, g, out)
+	addGroupOutage(s, g, out, time.Now())
 	addCheckpointInfo(g, out)
 	out.LostFiles, out.Tags = cluster.LostFiles(g), slices.Clone(g.Tags)
 	if guest := cluster.GuestOf(g); guest != nil {

@@ -108,7 +108,8 @@ func promiseState(s *apipb.StatusResponse, info *apipb.PromiseInfo) string {
 func lacksEvidence(s *apipb.StatusResponse, name string) bool {
 	isReported := slices.ContainsFunc(promise.All, func(p promise.Promise) bool { return p.Name == name && p.Reported })
 	withoutReport := []*message.Entry{catalog.NodeNotChecked, catalog.NodeChecksExpired, catalog.ChecksNeedUpgrade}
-	if isReported && slices.ContainsFunc(s.Nodes, func(n *apipb.NodeInfo) bool { return n.DownSinceMs != 0 || n.State == "unmonitored" }) {
+	isAway := func(n *apipb.NodeInfo) bool { return n.DownSinceMs != 0 || n.State == "unmonitored" || n.Wait != nil }
+	if isReported && slices.ContainsFunc(s.Nodes, isAway) {
 		return true
 	}
 	return slices.ContainsFunc(s.Findings, func(f *apipb.FindingInfo) bool {

@@ -131,6 +131,9 @@ func (h *API) removeNode(ctx context.Context, m *member.Member, r *apipb.NodeRem
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeLeave{NodeLeave: &pb.NodeLeave{Node: id, Cancel: cancel}}})
 		return err
 	}
+	if err := endWaitForEviction(ctx, m, id); err != nil {
+		return nil, err
+	}
 	if err := checkHandOver(ctx, m, id); err != nil {
 		return nil, err
 	}

@@ -121,7 +121,7 @@ func checkDestroyable(s *pb.State, name string) error {
 		}
 	}
 	for _, n := range cluster.SortedNodes(s) {
-		if n.State != pb.NodeState_NODE_STATE_UP {
+		if !cluster.Responds(n) {
 			down = append(down, n.Name)
 		}
 	}

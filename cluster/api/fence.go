@@ -147,7 +147,7 @@ func (h *API) FenceTest(
 	}
 	var up []uint64
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
-		if s.Nodes[id].State == pb.NodeState_NODE_STATE_UP {
+		if cluster.Responds(s.Nodes[id]) {
 			up = append(up, id)
 		}
 	}

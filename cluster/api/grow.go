@@ -62,7 +62,7 @@ func (h *API) CsvGrow(ctx context.Context, r *connect.Request[apipb.CsvGrowReque
 			continue
 		}
 		n := s.Nodes[id]
-		if n.State != pb.NodeState_NODE_STATE_UP {
+		if !cluster.Responds(n) {
 			continue // the node reads the size when it comes up
 		}
 		seen, err := callOn(ctx, h, id, nodeService.GrowVolume, &apipb.GrowVolumeRequest{Volume: v.Name, Look: true})

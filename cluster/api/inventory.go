@@ -9,6 +9,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/peer"
@@ -47,7 +48,7 @@ func (s inventoryService) VmUsage(
 	owners := map[string]uint64{}
 	m.DB.View(func(db *pb.State) {
 		for id, n := range db.Nodes {
-			if n.State == pb.NodeState_NODE_STATE_UP {
+			if cluster.Responds(n) {
 				nodes = append(nodes, id)
 			}
 		}

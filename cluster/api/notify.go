@@ -99,7 +99,7 @@ func (h *API) NotifyTest(
 	m.DB.View(func(s *pb.State) {
 		target = proto.CloneOf(s.Notify[r.Msg.Name])
 		for id, n := range s.Nodes {
-			if n.State == pb.NodeState_NODE_STATE_UP {
+			if cluster.Responds(n) {
 				names[id] = n.Name
 			}
 		}

@@ -113,6 +113,9 @@ func (h *API) Plan(ctx context.Context, r *connect.Request[apipb.PlanRequest]) (
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
+	if r.Msg.AllNetworks || len(r.Msg.Networks) > 0 {
+		return planOutage(m, r.Msg)
+	}
 	var lost []uint64
 	for _, name := range r.Msg.Lost {
 		id, err := m.NodeNamed(name)
@@ -132,17 +135,11 @@ func (h *API) Plan(ctx context.Context, r *connect.Request[apipb.PlanRequest]) (
 	for _, l := range plan {
 		why := l.CodedWhy.Or(l.Why)
 		item := &apipb.PlanItem{
-			Name: l.Group, Kind: "machine", From: cluster.NodeName(s, l.From), To: cluster.NodeName(s, l.To), Why: why.String(),
-			CodedWhy: messagepb.Of(why),
-			Off:      !l.Starts && l.Volume == "",
+			Name: l.Group, Kind: answer.PlanKind(s.Groups[l.Group]), From: cluster.NodeName(s, l.From), To: cluster.NodeName(s, l.To),
+			Why: why.String(), CodedWhy: messagepb.Of(why), Off: !l.Starts && l.Volume == "",
 		}
-		switch {
-		case l.Volume != "":
+		if l.Volume != "" {
 			item.Name, item.Kind = l.Volume, "volume"
-		case s.Groups[l.Group].GetType() == cluster.TypeCluster:
-			item.Kind = "address"
-		case s.Groups[l.Group].GetType() == cluster.TypeRole:
-			item.Kind = "group"
 		}
 		res.Items = append(res.Items, item)
 	}

@@ -101,7 +101,7 @@ func rehearsalsElsewhere(ctx context.Context, m *member.Member, only uint64) (no
 	m.DB.View(func(s *pb.State) {
 		for _, n := range cluster.SortedNodes(s) {
 			if n.Id != m.ID.NodeID && (only == 0 || n.Id == only) {
-				nodes = append(nodes, &rehearsalNode{id: n.Id, name: n.Name, silent: n.State == pb.NodeState_NODE_STATE_DOWN})
+				nodes = append(nodes, &rehearsalNode{id: n.Id, name: n.Name, silent: !cluster.Responds(n)})
 			}
 		}
 	})

@@ -153,7 +153,7 @@ func (s serverService) ServerSettingsSet(
 	}
 	var servers []newServer
 	for _, n := range cluster.SortedNodes(state) {
-		if n.State != pb.NodeState_NODE_STATE_UP {
+		if !cluster.Responds(n) {
 			continue
 		}
 		server, done, err := s.of(m, n.Id)

@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
@@ -122,7 +123,7 @@ func (s recordService) SyslogTest(
 		}
 		ctx, cancel := context.WithTimeout(ctx, syslog.Timeout+5*time.Second)
 		defer cancel()
-		results := onEachNode(ctx, m, func(n *pb.Node) bool { return n.State == pb.NodeState_NODE_STATE_UP },
+		results := onEachNode(ctx, m, func(n *pb.Node) bool { return cluster.Responds(n) },
 			func() (struct{}, error) { return struct{}{}, record.SendTest(ctx, settings, m.ID.NodeName) },
 			func(other apipbconnect.RecordServiceClient) (none struct{}, err error) {
 				res, err := other.SyslogTest(ctx, connect.NewRequest(r.Msg))

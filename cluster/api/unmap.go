@@ -80,7 +80,7 @@ func testUnmap(ctx context.Context, s *pb.State, v *pb.Volume, ask unmapTester) 
 	var several []string // the nodes whose sessions only the removal of their key ends
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 		n := s.Nodes[id]
-		if n.State != pb.NodeState_NODE_STATE_UP || v.Status[id].GetState() != "direct" {
+		if !cluster.Responds(n) || v.Status[id].GetState() != "direct" {
 			continue
 		}
 		res, err := ask(ctx, id, &apipb.TestUnmapRequest{Volume: v.Name, WithoutKey: !tested})

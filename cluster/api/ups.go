@@ -96,7 +96,7 @@ func (s serverService) UpsTry(ctx context.Context, r *connect.Request[apipb.UpsS
 func (s serverService) tryUPS(ctx context.Context, m *member.Member, state *pb.State, wanted *pb.Ups) ([]*apipb.UpsReading, error) {
 	ctx, cancel := context.WithTimeout(ctx, upsTryTimeout)
 	defer cancel()
-	nodes := slices.DeleteFunc(cluster.SortedNodes(state), func(n *pb.Node) bool { return n.State != pb.NodeState_NODE_STATE_UP })
+	nodes := slices.DeleteFunc(cluster.SortedNodes(state), func(n *pb.Node) bool { return !cluster.Responds(n) })
 	readings := make([]*apipb.UpsReading, len(nodes))
 	faults := make([]error, len(nodes))
 	var all sync.WaitGroup

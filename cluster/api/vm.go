@@ -106,10 +106,18 @@ func (h *API) VmShow(ctx context.Context, r *connect.Request[apipb.VmShowRequest
 		}
 	}
 	var owner uint64
-	m.DB.View(func(s *pb.State) { owner = s.Groups[r.Msg.Name].GetOwner() })
+	var ownerIsSilent bool
+	m.DB.View(func(s *pb.State) {
+		owner = s.Groups[r.Msg.Name].GetOwner()
+		ownerIsSilent = s.Nodes[owner].GetSilence() != nil
+	})
 	res := &apipb.VmShowResponse{}
 	if owner != 0 {
 		res.Group, _ = m.GroupInfo(r.Msg.Name)
+	}
+	// A silent owner does not respond, and may still have the locks of the VM's files.
+	if isHolding := showDuringOutage(m, res.Group); (isHolding || ownerIsSilent) && !r.Msg.Console {
+		return connect.NewResponse(res), nil
 	}
 	volume, err := m.Find(r.Msg.Name, "")
 	if err != nil {

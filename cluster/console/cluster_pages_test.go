@@ -38,6 +38,7 @@ var clusterPages = map[string][]string{
 	"/notifications":          {"The messages to chat are not delivered.", "3 events wait"},
 	"/fencing":                {"1 of 2 nodes has a fence agent.", "whenever the node fails"},
 	"/maintenance":            {"42 s, at most 5 min 40 s", "exit status 100", "An update has stopped."},
+	"/what-if?network=all":    {"What if networks failed for five minutes?", "clusterctl plan --all-networks"},
 	"/what-if?node=WS08R2-S1": {"The cluster would keep quorum.", "clusterctl plan --kill WS08R2-S1"},
 	"/settings":               {"x86-64-v3", "SHA-256 9f86", "node and disk majority", "a node may be silent for 5 s"},
 	"/volume?name=Volume1":    {"612 GiB / 1 TiB", "redirected", "vWS08-SQL01"},

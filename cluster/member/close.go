@@ -72,7 +72,7 @@ func (m *Member) UntilMounted(ctx context.Context, name string) error {
 			return false, connect.NewError(connect.CodeAborted, catalog.VolumeRemovedMeanwhile.Err(name))
 		}
 		for id, n := range s.Nodes {
-			if st := v.Status[id]; n.State == pb.NodeState_NODE_STATE_UP && (st.GetState() != "direct" || st.NodeEpoch != n.Epoch) {
+			if st := v.Status[id]; cluster.Responds(n) && (st.GetState() != "direct" || st.NodeEpoch != n.Epoch) {
 				return false, nil
 			}
 		}

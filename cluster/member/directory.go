@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"quorate/cluster"
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
@@ -71,7 +72,7 @@ func (m *Member) testDirectory(ctx context.Context, d *directory.Directory, dir 
 	var others []*pb.Node
 	m.DB.View(func(s *pb.State) {
 		for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
-			if n := s.Nodes[id]; id != m.ID.NodeID && n.State == pb.NodeState_NODE_STATE_UP {
+			if n := s.Nodes[id]; id != m.ID.NodeID && cluster.Responds(n) {
 				others = append(others, n)
 			}
 		}

@@ -87,7 +87,7 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 	m.DB.View(func(s *pb.State) {
 		for _, n := range cluster.SortedNodes(s) {
 			nodes, names[n.Id] = append(nodes, n.Id), n.Name
-			if n.State != pb.NodeState_NODE_STATE_UP {
+			if !cluster.Responds(n) {
 				down = n.Name
 			}
 		}

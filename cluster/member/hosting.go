@@ -82,7 +82,7 @@ func (m *Member) testWitness(ctx context.Context, d *pb.Disk) error {
 	var up []string
 	m.DB.View(func(s *pb.State) {
 		for _, n := range s.Nodes {
-			if n.State == pb.NodeState_NODE_STATE_UP {
+			if cluster.Responds(n) {
 				up = append(up, n.Name)
 			}
 		}

@@ -46,7 +46,7 @@ func (m *Member) AllMoves(ctx context.Context) (ups map[uint64]*apipb.MigrationU
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, n := range nodes {
-		if n.State != pb.NodeState_NODE_STATE_UP {
+		if !cluster.Responds(n) {
 			continue
 		}
 		wg.Go(func() {

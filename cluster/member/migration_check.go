@@ -69,7 +69,7 @@ func (m *Member) Check(ctx context.Context, mc agent.Machine, to uint64, res *ap
 			res.Findings = append(res.Findings,
 				CodedFinding(migration.Fault, "network", catalog.MigrationWouldLoseNetwork.With(mc.Name(), dst.GetName(), why)))
 		}
-		if dst.GetState() != pb.NodeState_NODE_STATE_UP {
+		if !cluster.Responds(dst) {
 			res.Findings = append(res.Findings, CodedFinding(migration.Fault, "node", catalog.CheckedNodeDown.With(dst.GetName())))
 		}
 	})

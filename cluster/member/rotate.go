@@ -99,7 +99,7 @@ func (m *Member) beginRotation(ctx context.Context, tell Teller) error {
 		under = step != nil
 		lost = under && !step.Retire
 		for _, n := range cluster.SortedNodes(s) {
-			if n.State != pb.NodeState_NODE_STATE_UP {
+			if !cluster.Responds(n) {
 				down = append(down, n.Name)
 			}
 			lost = lost && n.Facts.GetTrust().GetSigns() < step.Id

@@ -80,7 +80,7 @@ func (m *Member) testShare(ctx context.Context, share *witness.Share, folder str
 	var others []*pb.Node
 	m.DB.View(func(s *pb.State) {
 		for id, n := range s.Nodes {
-			if id != m.ID.NodeID && n.State == pb.NodeState_NODE_STATE_UP {
+			if id != m.ID.NodeID && cluster.Responds(n) {
 				others = append(others, n)
 			}
 		}

@@ -131,7 +131,7 @@ func (m *Member) cannotResumeOn(ctx context.Context, name string, wish cluster.S
 	unfit := map[uint64]string{}
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 		switch {
-		case wish.Node == 0 && id == g.Owner, wish.Node != 0 && id != wish.Node, s.Nodes[id].State != pb.NodeState_NODE_STATE_UP:
+		case wish.Node == 0 && id == g.Owner, wish.Node != 0 && id != wish.Node, !cluster.Responds(s.Nodes[id]):
 		case stays:
 			unfit[id] = "it was not checked for the saved state"
 		default:

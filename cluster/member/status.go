@@ -21,6 +21,9 @@ func (m *Member) StatusWithVerdict(stale bool) *apipb.StatusResponse {
 	s := m.DB.Clone()
 	res := m.statusOf(s)
 	res.Stale = stale
+	if stale {
+		answer.AddOwnOutage(res, m.NodedStatus())
+	}
 	answer.AddVerdict(res, s, time.Now())
 	return res
 }

@@ -57,7 +57,7 @@ func (m *Member) CodedCheckUnit(ctx context.Context, set *pb.ResourceSet) (notes
 
 // probeUnit asks a node about a unit.
 func (m *Member) probeUnit(ctx context.Context, n *pb.Node, unit string) (refused, unasked error) {
-	if n.State != pb.NodeState_NODE_STATE_UP {
+	if !cluster.Responds(n) {
 		return nil, catalog.IsNotUp.Err()
 	}
 	r, done, err := m.RemoteTo(n.Id)

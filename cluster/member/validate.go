@@ -55,7 +55,7 @@ func (m *Member) DescribeOthers(ctx context.Context) (out []*apipb.NodeDescripti
 	var ids []uint64
 	m.DB.View(func(s *pb.State) {
 		for _, n := range cluster.SortedNodes(s) {
-			if n.Id != m.ID.NodeID && n.State == pb.NodeState_NODE_STATE_UP {
+			if n.Id != m.ID.NodeID && cluster.Responds(n) {
 				ids = append(ids, n.Id)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"quorate/cluster"
+	"quorate/cluster/answer"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/member"
@@ -28,17 +29,22 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	built      = desc("build_info", "Version of clusterd; always 1.", "version")
-	isMember   = desc("member", "1 if this node takes part in a cluster.")
-	quorate    = desc("quorum", "1 if this node sees a majority of the votes, and a leader.")
-	votes      = desc("votes", "Votes in the cluster.")
-	votesHere  = desc("votes_present", "Votes that this node sees.")
-	votesNeed  = desc("votes_needed", "Votes that a majority needs.")
-	leader     = desc("leader", "1 if this node is the leader of the cluster.")
-	term       = desc("raft_term", "Term of consensus; it rises with each election.")
-	witnessOn  = desc("witness_online", "1 if a node hosts the witness; missing if the cluster has none.")
-	witnessMe  = desc("witness_host", "1 if this node hosts the witness; missing if the cluster has none.")
-	nodeUp     = desc("node_up", "1 if the cluster considers a node up.", "node")
+	built        = desc("build_info", "Version of clusterd; always 1.", "version")
+	isMember     = desc("member", "1 if this node takes part in a cluster.")
+	quorate      = desc("quorum", "1 if this node sees a majority of the votes, and a leader.")
+	votes        = desc("votes", "Votes in the cluster.")
+	votesHere    = desc("votes_present", "Votes that this node sees.")
+	votesNeed    = desc("votes_needed", "Votes that a majority needs.")
+	leader       = desc("leader", "1 if this node is the leader of the cluster.")
+	term         = desc("raft_term", "Term of consensus; it rises with each election.")
+	witnessOn    = desc("witness_online", "1 if a node hosts the witness; missing if the cluster has none.")
+	witnessMe    = desc("witness_host", "1 if this node hosts the witness; missing if the cluster has none.")
+	nodeUp       = desc("node_up", "1 if the cluster considers a node up.", "node")
+	nodeSilent   = desc("node_silent", "1 while the leader waits for a node that may be holding its VMs.", "node")
+	nodeIsolated = desc("node_isolated", "1 while the leader waits for a node that reaches only the storage, and whose VMs run.", "node")
+	nodeWaitLeft = desc("node_wait_remaining_seconds", "Time until a silent or isolated node is declared dead; missing if there is no limit.",
+		"node", "cause")
+	groupHeld  = desc("group_held", "1 if a VM of this node is held.", "group", "type")
 	groupsWant = desc("groups_wanted", "VMs or other groups that should be running.", "type")
 	groupsRun  = desc("groups_online", "VMs or other groups that should be running and are online.", "type")
 	groupUp    = desc("group_online", "1 if a VM or another group of this node is online.", "group", "type")
@@ -48,9 +54,11 @@ var (
 	volumeSize = desc("volume_size_bytes", "Size of a volume.", "volume")
 	volumeFree = desc("volume_free_bytes", "Free space on a volume.", "volume")
 
-	nodedUp   = desc("noded_up", "1 if noded responds on this node.")
-	leased    = desc("lease_valid", "1 if this node has its lease, without which nothing runs here.")
-	remaining = desc("lease_remaining_seconds", "Time until the lease of this node ends if it is not renewed.")
+	nodedUp     = desc("noded_up", "1 if noded responds on this node.")
+	leased      = desc("lease_valid", "1 if this node has a lease from the leader, without which no service or address runs here.")
+	remaining   = desc("lease_remaining_seconds", "Time until the lease of this node ends if it is not renewed.")
+	holding     = desc("holding", "1 while this node holds its VMs, because it has no lease from the leader or from all volumes.")
+	lapseLength = desc("lapse_seconds", "How long this node has been without a lease from the leader; 0 if it has one.")
 )
 
 // collector reads the current state on each scrape.
@@ -71,9 +79,10 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	s.gauge(isMember, boolValue(m != nil))
 	if m != nil {
 		s.consensus(m)
+		s.noded, _ = status(m) // noded_up reports a failure
 		m.DB.View(func(db *pb.State) { s.database(m, db) })
 		s.verdict(m)
-		s.keeper(m)
+		s.keeper()
 		s.machines(m)
 	}
 	for _, metric := range s.metrics {
@@ -82,7 +91,11 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 }
 
 // sample is what one scrape has found. It is sent when the database is no longer locked.
-type sample struct{ metrics []prometheus.Metric }
+type sample struct {
+	metrics []prometheus.Metric
+	// noded is nil if noded does not respond.
+	noded *keeperpb.StatusResponse
+}
 
 func boolValue(yes bool) float64 {
 	if yes {
@@ -136,6 +149,7 @@ func (s *sample) database(m *member.Member, db *pb.State) {
 	}
 	for _, n := range db.Nodes {
 		s.gauge(nodeUp, boolValue(n.State == pb.NodeState_NODE_STATE_UP), n.Name)
+		s.silence(db, n)
 	}
 	s.groups(m.ID.NodeID, db)
 	s.backups(m.ID.NodeID, db)
@@ -154,11 +168,34 @@ func (s *sample) database(m *member.Member, db *pb.State) {
 	}
 }
 
+func (s *sample) silence(db *pb.State, n *pb.Node) {
+	s.gauge(nodeIsolated, boolValue(cluster.IsIsolated(n)), n.Name)
+	s.gauge(nodeSilent, boolValue(n.Silence != nil && !cluster.IsIsolated(n)), n.Name)
+	if wait := answer.Wait(db, n); wait.GetUntilMs() != 0 {
+		s.gauge(nodeWaitLeft, max(time.Until(time.UnixMilli(wait.UntilMs)), 0).Seconds(), n.Name, wait.Cause)
+	}
+}
+
+// outageOf reports whether the owner of a group has no lease from the leader, and whether it holds its VMs. This node knows that
+// about itself also without a quorum.
+func (s *sample) outageOf(owner *pb.Node, self uint64) (inLapse, holds bool) {
+	if owner.GetId() == self && s.noded != nil {
+		return answer.InLapse(s.noded), s.noded.Holding
+	}
+	return owner.GetSilence() != nil, owner.GetSilence() != nil && !cluster.IsIsolated(owner)
+}
+
 func (s *sample) groups(self uint64, db *pb.State) {
 	wanted, online := map[string]int{"vm": 0}, map[string]int{"vm": 0}
 	for _, g := range db.Groups {
 		runs := g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE && g.Status.GetEpoch() == g.Epoch &&
 			db.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
+		inLapse, holds := s.outageOf(db.Nodes[g.Owner], self)
+		isVM := g.Type == cluster.TypeVM
+		if isVM && g.Owner == self {
+			s.gauge(groupHeld, boolValue(runs && holds), g.Name, g.Type)
+		}
+		runs = runs && !holds && (isVM || !inLapse)
 		if g.Desire == pb.Desire_DESIRE_STARTED {
 			wanted[g.Type]++
 			online[g.Type] += int(boolValue(runs))
@@ -199,12 +236,14 @@ func status(m *member.Member) (*keeperpb.StatusResponse, error) {
 	return res.Msg, nil
 }
 
-func (s *sample) keeper(m *member.Member) {
-	st, err := status(m)
-	s.gauge(nodedUp, boolValue(err == nil))
-	if err != nil {
+func (s *sample) keeper() {
+	st := s.noded
+	s.gauge(nodedUp, boolValue(st != nil))
+	if st == nil {
 		return
 	}
+	s.gauge(holding, boolValue(st.Holding))
+	s.gauge(lapseLength, boolValue(answer.InLapse(st))*(time.Duration(st.Lapse.GetLengthMs())*time.Millisecond).Seconds())
 	s.gauge(leased, boolValue(st.Lease.GetValid()))
 	s.gauge(remaining, (time.Duration(st.Lease.GetRemainingMs()) * time.Millisecond).Seconds())
 	for _, v := range st.Volumes {

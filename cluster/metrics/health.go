@@ -38,7 +38,7 @@ func (m *Metrics) health(w http.ResponseWriter, r *http.Request) {
 
 // unhealthyReason returns the reason why a node should get no traffic, or "" if it is healthy.
 func unhealthyReason(m *member.Member) (why string) {
-	if m.LeaderNode() == 0 || !m.Standing().Stands() {
+	if !m.HasQuorum() {
 		return "the cluster has no quorum here"
 	}
 	m.DB.View(func(s *pb.State) {

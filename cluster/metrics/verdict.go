@@ -10,7 +10,7 @@ var (
 
 // verdict does not ask the leader, so that a scrape never waits for an election.
 func (s *sample) verdict(m *member.Member) {
-	status := m.StatusWithVerdict(m.LeaderNode() == 0 || !m.Standing().Stands())
+	status := m.StatusWithVerdict(!m.HasQuorum())
 	s.gauge(isHealthy, boolValue(status.Verdict == "healthy"))
 	counts := map[string]int{"error": 0, "warning": 0, "acknowledged": 0}
 	for _, p := range status.Problems {

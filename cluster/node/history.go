@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
@@ -61,7 +62,7 @@ func (m *part) copyHistory() {
 		var nodes []uint64
 		m.db.View(func(s *pb.State) {
 			nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(s.Nodes)), func(id uint64) bool {
-				return id == m.id.NodeID || s.Nodes[id].State != pb.NodeState_NODE_STATE_UP
+				return id == m.id.NodeID || !cluster.Responds(s.Nodes[id])
 			})
 		})
 		var working, failing []uint64

@@ -265,7 +265,7 @@ func reachFromOthers(ctx context.Context, m *member.Member, r *apipb.BackupReach
 	others := map[string]uint64{}
 	m.DB.View(func(s *pb.State) {
 		for id, n := range s.Nodes {
-			if n.State == pb.NodeState_NODE_STATE_UP && id != m.ID.NodeID {
+			if cluster.Responds(n) && id != m.ID.NodeID {
 				others[n.Name] = id
 			}
 		}

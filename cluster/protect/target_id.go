@@ -64,7 +64,7 @@ func canIdentify(m *member.Member) (can bool) {
 	m.DB.View(func(s *pb.State) {
 		can = cluster.FormatOf(s) >= cluster.IdentityFormat
 		for _, n := range s.Nodes {
-			can = can && n.State == pb.NodeState_NODE_STATE_UP
+			can = can && cluster.Responds(n)
 		}
 	})
 	return can

@@ -42,7 +42,7 @@ func byNode(s *apipb.StatusResponse, volumes []*apipb.VolumeInfo) []nodeVolumesJ
 // isPresent reports whether the node is in a state in which its volumes are mounted.
 func isPresent(n *apipb.NodeInfo) bool {
 	switch n.State {
-	case "up", "unmonitored", "draining", "drained", "silent":
+	case "up", "unmonitored", "draining", "drained", "silent", "isolated", "held":
 		return true
 	}
 	return false

@@ -28,10 +28,9 @@ removed. Running VMs keep running, and administrators' commands still work. The 
 the given time or with ` + "`clusterctl arm`" + `. The cluster then catches up on any actions that are still
 necessary.
 
-One thing cannot be paused: a node that loses contact with the cluster for longer than its lease
-(see cluster show) stops its VMs, because it cannot know whether another node has started them.
-They start again after clusterctl arm, or when you start them. If you expect only short
-interruptions, choose a sensitivity with a longer lease (cluster set --sensitivity wan).
+No outage then costs a VM its memory. A node that loses contact with the cluster keeps its VMs running
+while it reaches its volumes. Otherwise it holds them, and they continue afterwards. It does stop its
+services and addresses. clusterctl plan --all-networks shows what an outage would do.
 
 The time elapses only while the cluster has a leader.`,
 		Example: "  clusterctl disarm --for 30m --why 'new switch'",

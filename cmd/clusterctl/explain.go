@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"connectrpc.com/connect"
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -10,6 +12,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
+	"quorate/internal/catalog"
 	"quorate/internal/shell"
 )
 
@@ -86,6 +89,7 @@ func (c *cmdExplainVM) run(ctx context.Context, cl *client.Client, args []string
 	}
 	res, err := cl.Cluster.Explain(ctx, connect.NewRequest(&apipb.ExplainRequest{Group: args[0]}))
 	if err != nil {
+		c.explainWithoutQuorum(ctx, cl, args[0])
 		return err
 	}
 	e := res.Msg
@@ -121,9 +125,48 @@ func (c *cmdExplainVM) run(ctx context.Context, cl *client.Client, args []string
 	return nil
 }
 
+// explainWithoutQuorum prints what the answering node knows about one of its own groups, if it has no quorum to explain more.
+func (c *cmdExplainVM) explainWithoutQuorum(ctx context.Context, cl *client.Client, name string) {
+	if c.app.asJSON() {
+		return
+	}
+	res, err := cl.Cluster.Status(ctx, connect.NewRequest(&apipb.StatusRequest{}))
+	if err != nil || !res.Msg.Stale {
+		return // the caller reports the first error
+	}
+	for _, g := range res.Msg.Groups {
+		if strings.EqualFold(g.Name, name) && g.Owner == res.Msg.AnsweredBy {
+			c.app.printGroupState(g)
+		}
+	}
+}
+
+func (a *app) printGroupState(g *apipb.GroupInfo) {
+	a.printf("%s is %s on %s", clean(g.GetName()), g.GetState(), clean(g.GetOwner()))
+	if isOutageDetail(g) {
+		a.printf(": %s", clean(g.Detail))
+	}
+	a.printf(".\n")
+}
+
+// isOutageDetail reports whether the detail of a group describes an outage of its node. No problem of the group repeats that detail,
+// and it matters also if the group is online.
+func isOutageDetail(g *apipb.GroupInfo) bool {
+	outages := []string{catalog.OwnerIsIsolated.Code, catalog.OwnerIsSilent.Code, catalog.OwnerHolds.Code, catalog.GuestShutsDown.Code}
+	return slices.Contains(outages, g.GetCodedDetail().GetCode())
+}
+
+// groupStateText returns the state of a group with a detail, which a group that is online has only during an outage.
+func groupStateText(g *apipb.GroupInfo, detail string) string {
+	if isOutageDetail(g) {
+		return withReason(g.State, detail, "")
+	}
+	return withReason(g.State, detail, "online")
+}
+
 // printDecision prints on which node a VM or group would start, and why.
 func (a *app) printDecision(e *apipb.ExplainResponse) {
-	a.printf("%s is %s on %s.\n", clean(e.Group.GetName()), e.Group.GetState(), clean(e.Group.GetOwner()))
+	a.printGroupState(e.Group)
 	if e.Best == "" {
 		a.printf("If it started now, no node could run it.\n")
 	} else {
@@ -151,7 +194,8 @@ func (c *cmdExplainNode) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "node NAME", Short: "Show a node's state, and where its VMs would go if it failed", Args: cobra.ExactArgs(1),
 		Long: `Shows the state of a node, and where each of its VMs, groups and volumes would go if the node
-failed now, and why (like clusterctl plan --kill).`,
+failed now, and why (like clusterctl plan --kill). For a silent or isolated node it also shows why
+the leader waits, and until when.`,
 		Example:           "  clusterctl explain node s1",
 		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
 		RunE:              c.app.once(c.run),
@@ -168,11 +212,18 @@ func (c *cmdExplainNode) run(ctx context.Context, cl *client.Client, args []stri
 		if n.Name != name {
 			continue
 		}
+		isInOutage := slices.Contains([]string{"silent", "isolated", "held", "fencing"}, n.State) && n.Reason != ""
+		if isInOutage && !c.app.asJSON() {
+			c.app.printf("%s is %s: %s.\n", clean(n.Name), n.State, clean(n.Reason))
+			if until := n.Wait.GetUntilMs(); until != 0 {
+				c.app.printf("The leader waits until %s.\n", c.app.moment(until))
+			}
+		}
 		if !isPresent(n) {
 			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is %s, so nothing is on it: "+
 				"`clusterctl events --node %s` shows where its VMs went", n.Name, n.State, shell.Quote(n.Name)))
 		}
-		if !c.app.asJSON() {
+		if !c.app.asJSON() && !isInOutage {
 			c.app.printf("%s is %s and has %d MiB of memory.\n", clean(n.Name), n.State, n.MemoryMib)
 		}
 		return c.app.plan(ctx, cl, []string{n.Name})

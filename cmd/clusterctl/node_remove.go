@@ -18,7 +18,9 @@ func (c *cmdNodeEvict) command() *cobra.Command {
 		Long: `Removes a node from the cluster and waits until that is done. If the node is up, migrate its VMs
 away first (see node drain); the node then stops its services and leaves the cluster. If the node
 is down, it must be fenced; should it start again, it learns that it was removed. You can add it
-again as a new node with ` + "`clusterctl node add`" + `, for example after its system disk was replaced.`,
+again as a new node with ` + "`clusterctl node add`" + `, for example after its system disk was replaced.
+
+A silent node is fenced first, as by fence now. An isolated node is refused, because its VMs run.`,
 		Example:           "  clusterctl node evict s2",
 		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {

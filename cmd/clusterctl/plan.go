@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -19,11 +20,15 @@ type cmdPlan struct {
 	app            *app
 	kill           []string
 	shutdown, stop bool
+	networks       []string
+	allNetworks    bool
+	length         time.Duration
 }
 
 func (c *cmdPlan) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "plan {--kill NODE | --shutdown}", Short: "Show what would happen if nodes failed, without changing anything", Args: cobra.NoArgs,
+		Use: "plan {--kill NODE | --network NAME | --all-networks | --shutdown}", Args: cobra.NoArgs,
+		Short: "Show what would happen if nodes or networks failed, without changing anything",
 		Long: `Shows what would happen to everything on the named nodes if they failed now, in the order in which
 it would happen. The code that handles real failures runs on a copy of the cluster's database.
 Nothing is changed. If you name several nodes, they fail at the same time.
@@ -31,16 +36,26 @@ Nothing is changed. If you name several nodes, they fail at the same time.
 The exit status is 4 if something that should run could not run anywhere, or if the cluster
 would lose quorum.
 
+With --network or --all-networks, shows what an outage of five minutes, or of the time in --for,
+would do to each VM and service. The exit status is then 4 only if a VM would lose its memory.
+
 With --shutdown, shows the order of cluster shutdown, and estimates how long it takes.`,
-		Example: "  clusterctl plan --kill s2\n  clusterctl plan --kill s2 --kill s3\n  clusterctl plan --shutdown",
-		RunE:    c.app.once(c.run),
+		Example: "  clusterctl plan --kill s2\n  clusterctl plan --kill s2 --kill s3\n  clusterctl plan --all-networks\n" +
+			"  clusterctl plan --network 'Cluster Network 1' --for 2m\n  clusterctl plan --shutdown",
+		RunE: c.app.once(c.run),
 	}
 	cmd.Flags().StringArrayVar(&c.kill, "kill", nil, "`node` that fails; can be repeated")
 	cmd.Flags().BoolVar(&c.shutdown, "shutdown", false, "plan a shutdown of the whole cluster")
 	cmd.Flags().BoolVar(&c.stop, "stop", false, "with --shutdown: shut the guests down instead of saving them")
-	cmd.MarkFlagsOneRequired("kill", "shutdown")
-	cmd.MarkFlagsMutuallyExclusive("kill", "shutdown")
-	cmd.MarkFlagsMutuallyExclusive("kill", "stop")
+	cmd.Flags().StringArrayVar(&c.networks, "network", nil, "`network` that fails, by name or subnet; can be repeated")
+	cmd.Flags().BoolVar(&c.allNetworks, "all-networks", false, "all networks fail, also those of the storage")
+	cmd.Flags().DurationVar(&c.length, "for", 5*time.Minute, "`time` for which the networks fail")
+	cmd.MarkFlagsOneRequired("kill", "shutdown", "network", "all-networks")
+	cmd.MarkFlagsMutuallyExclusive("kill", "shutdown", "network", "all-networks")
+	cmd.MarkFlagsMutuallyExclusive("kill", "stop", "network", "all-networks")
+	cmd.MarkFlagsMutuallyExclusive("kill", "shutdown", "for")
+	complete(cmd, "network", c.app.names(networkNames))
+	complete(cmd, "for", cobra.NoFileCompletions)
 	complete(cmd, "kill", c.app.names(nodeNames))
 	return cmd
 }
@@ -48,6 +63,9 @@ With --shutdown, shows the order of cluster shutdown, and estimates how long it 
 func (c *cmdPlan) run(ctx context.Context, cl *client.Client, _ []string) error {
 	if c.shutdown {
 		return c.app.planShutdown(ctx, cl, c.stop)
+	}
+	if c.allNetworks || len(c.networks) > 0 {
+		return c.planOutage(ctx, cl)
 	}
 	return c.app.plan(ctx, cl, c.kill)
 }

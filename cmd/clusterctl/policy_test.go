@@ -41,6 +41,9 @@ func (f *fake) Explain(context.Context, *connect.Request[apipb.ExplainRequest]) 
 }
 
 func (f *fake) Plan(_ context.Context, r *connect.Request[apipb.PlanRequest]) (*connect.Response[apipb.PlanResponse], error) {
+	if len(r.Msg.Lost) == 0 {
+		return connect.NewResponse(fakeOutagePlan(r.Msg)), nil
+	}
 	res := &apipb.PlanResponse{FailoverWait: f.failoverWait, Items: []*apipb.PlanItem{
 		{Name: "Volume1", Kind: "volume", From: "s1", To: "s2", Why: "s1 is down and can no longer write to it"},
 		{Name: "web2", Kind: "machine", From: "s1", To: "s2", Off: true, Why: "s1 is down; chosen because no other node can take it"},

@@ -31,7 +31,7 @@ unless it was already drained. It is refused if the other nodes would lose their
 		RunE:              c.app.long(c.run),
 	}
 	cmd.Flags().StringVar(&c.force, "force", "", "`action` for VMs that cannot be migrated: stop, save or wait (default: refuse)")
-	cmd.Flags().BoolVar(&c.withoutQuorum, "without-quorum", false, "even if the other nodes lose their quorum, and all VMs stop")
+	cmd.Flags().BoolVar(&c.withoutQuorum, "without-quorum", false, "even if the other nodes lose their quorum")
 	complete(cmd, "force", cobra.FixedCompletions([]string{"stop", "save", "wait"}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }

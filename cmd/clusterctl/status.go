@@ -216,7 +216,7 @@ func volumeTable(volumes []*apipb.VolumeInfo) grid {
 func groupTable(groups []*apipb.GroupInfo) grid {
 	g := grid{head: table.Row{"Name", "Type", "State", "Owner", "Wanted", "Memory", "Volume"}}
 	for _, x := range groups {
-		state := withReason(x.State, shortenReason(x.Detail), "online")
+		state := groupStateText(x, shortenReason(x.Detail))
 		if x.MigratingTo != "" {
 			state += ", moving to " + x.MigratingTo
 		}

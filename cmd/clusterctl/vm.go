@@ -85,7 +85,7 @@ func (c *cmdVMShow) run(ctx context.Context, cl *client.Client, args []string) e
 	}
 	if g := m.Group; g != nil {
 		rows := []table.Row{
-			row("Name", g.Name), row("State", withReason(g.State, g.Detail, "online")), row("Wanted", g.Desired), row("Owner", g.Owner),
+			row("Name", g.Name), row("State", groupStateText(g, g.Detail)), row("Wanted", g.Desired), row("Owner", g.Owner),
 			row("Epoch", g.Epoch), row("Migrating to", g.MigratingTo), row("Memory", memory(g.MemoryMib)),
 			row("Processors", strings.TrimPrefix(fmt.Sprint(g.Cpus), "0")), row("Saved state", c.app.savedText(g)),
 			row("Volume", g.Volume), row("Storage moving to", g.StorageTo), row("Folder", m.Folder),

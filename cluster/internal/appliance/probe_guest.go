@@ -42,7 +42,7 @@ func (s *Server) ProbeGuest(
 // partners returns the other nodes that can take part in a test.
 func partners(s *pb.State, self uint64) []*pb.Node {
 	return slices.DeleteFunc(cluster.SortedNodes(s), func(n *pb.Node) bool {
-		return n.Id == self || n.State != pb.NodeState_NODE_STATE_UP || n.Unmonitored
+		return n.Id == self || !cluster.Responds(n) || n.Unmonitored
 	})
 }
 

@@ -71,7 +71,7 @@ func (r *Responder) Order(ctx context.Context, m *member.Member, account *pb.Acm
 func (r *Responder) publish(ctx context.Context, m *member.Member, responses map[string]string) error {
 	var up []*pb.Node
 	for _, n := range cluster.SortedNodes(m.DB.Clone()) {
-		if n.State == pb.NodeState_NODE_STATE_UP || n.Id == m.ID.NodeID {
+		if cluster.Responds(n) || n.Id == m.ID.NodeID {
 			up = append(up, n)
 		}
 	}

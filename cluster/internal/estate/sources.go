@@ -99,7 +99,7 @@ func (h Handlers) store(ctx context.Context, m *member.Member, set *pb.EstateSou
 	}
 	var others errgroup.Group
 	for _, n := range m.DB.Clone().Nodes {
-		if n.State == pb.NodeState_NODE_STATE_UP && n.Id != m.ID.NodeID {
+		if cluster.Responds(n) && n.Id != m.ID.NodeID {
 			others.Go(func() error { return reachFrom(ctx, m, n, set.Access) })
 		}
 	}

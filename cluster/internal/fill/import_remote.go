@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/sourcemount"
@@ -46,7 +47,7 @@ func (w Worker) connect(ctx context.Context, machine string, from *pb.ImportSour
 	r, up := &remoteFiles{machine: machine, node: "a removed node"}, false
 	w.DB.View(func(s *pb.State) {
 		if n := s.Nodes[from.Node]; n != nil {
-			r.node, up = n.Name, n.State == pb.NodeState_NODE_STATE_UP
+			r.node, up = n.Name, cluster.Responds(n)
 		}
 	})
 	if !up {

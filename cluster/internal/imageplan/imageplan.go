@@ -48,7 +48,7 @@ func CheckNodes(s *pb.State, u *pb.Update) error {
 		switch n := s.Nodes[at.Node]; {
 		case n.GetFacts().GetImage() == nil:
 			return catalog.NodeHasNoImage.Err(n.GetName())
-		case n.State != pb.NodeState_NODE_STATE_UP:
+		case n.State != pb.NodeState_NODE_STATE_UP || n.Silence != nil:
 			return catalog.UpdateNeedsAllNodes.Err(n.Name)
 		case n.QuarantinedMs != 0:
 			return catalog.UpdateNodeQuarantined.Err(n.Name)

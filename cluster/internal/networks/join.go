@@ -7,6 +7,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/netproof"
@@ -61,7 +62,7 @@ func (l *Local) extendTo(ctx context.Context, m *member.Member, state *pb.State,
 	defer nodes.Close()
 	testers := []string{l.Name}
 	for _, n := range state.Nodes {
-		if n.State == pb.NodeState_NODE_STATE_UP && netplan.Named(plan.Servers, n.Name) != nil {
+		if cluster.Responds(n) && netplan.Named(plan.Servers, n.Name) != nil {
 			testers = append(testers, n.Name)
 		}
 	}

@@ -48,6 +48,7 @@ var remedies = map[string]remedy{
 	"explain group":               {page: "/group", parameter: "name"},
 	"explain node":                {page: "/node", parameter: "name"},
 	"explain vm":                  {page: "/machine", parameter: "name"},
+	"fence now":                   {page: "/node", parameter: "name"},
 	"fence test":                  {wizard: "fence-test"},
 	"group set":                   {page: "/group", parameter: "name"},
 	"group show":                  {page: "/group", parameter: "name"},

@@ -20,9 +20,9 @@ func SignOf(state string) string {
 	case "starting", "stopping", "saving", "draining", "joining", "pending", "closing", "cancelling", "first-copy", "leaving", "unconfirmed":
 		return "busy"
 	case "unmonitored", "quarantined", "drained", "redirected", "path-lost", "maintenance", "silent", "partitioned", "removing",
-		"late", "missed", "unreached", "unusable", "acknowledged", "broken":
+		"late", "missed", "unreached", "unusable", "acknowledged", "broken", "isolated":
 		return "risk"
-	case "down", "fencing", "failed", "paused", "lost", "unavailable", "fenced", "conflict":
+	case "down", "fencing", "failed", "paused", "lost", "unavailable", "fenced", "conflict", "held":
 		return "bad"
 	}
 	return ""

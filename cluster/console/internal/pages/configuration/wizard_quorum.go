@@ -17,7 +17,7 @@ var quorumTexts = map[quorum.Mode]i18n.Phrase{
 }
 
 var setQuorum = ui.Wizard{
-	Title: "Configure the quorum", Intro: "More than half of the votes must be present, or the cluster stops.",
+	Title: "Configure the quorum", Intro: "More than half of the votes must be present, or services stop and nothing fails over.",
 	Edits: true, Back: ui.BackTo("/settings"), ShowsJob: true,
 	Fields: func(a ui.Request, _ ui.Input) ([]ui.Field, error) {
 		var modes []ui.Option

@@ -176,7 +176,7 @@ func stepCell(a ui.Request, u *apipb.UpdateInfo, n *apipb.UpdateNodeInfo) ui.Pan
 func failurePanel(a ui.Request) ui.Panel {
 	return ui.Panel{
 		ID: "failure", Title: a.T("What if several nodes failed?"), Empty: a.T("See where everything would run. Nothing is changed."),
-		Links: []ui.Link{{Path: "/what-if", Text: a.T("Choose the nodes")}},
+		Links: []ui.Link{{Path: "/what-if", Text: a.T("Choose the nodes")}, {Path: "/what-if#outage", Text: a.T("Choose the networks")}},
 	}
 }
 
@@ -184,9 +184,37 @@ type whatIfView struct {
 	Nodes   ui.Field
 	Plan    *apipb.PlanResponse
 	Command string
+	// Networks, Outage and OutageCommand are the same for an outage of networks.
+	Networks      ui.Field
+	Outage        *apipb.PlanResponse
+	OutageCommand string
 }
 
-// whatIfPage shows the effect of the failure of the chosen nodes.
+// allNetworks is the choice of all networks. The others are subnets.
+const allNetworks = "all"
+
+// addOutage adds the choice of networks, and the effect of an outage of the chosen ones.
+func (v *whatIfView) addOutage(a ui.Request) error {
+	chosen := a.Query["network"]
+	v.Networks = ui.Field{Name: "network", Kind: "several", Values: chosen}
+	v.Networks.Options = []ui.Option{{Value: allNetworks, Text: a.T("All networks")}}
+	for _, n := range a.Status.Networks {
+		v.Networks.Options = append(v.Networks.Options, ui.Option{Value: n.Subnet, Text: n.Name})
+	}
+	if len(chosen) == 0 || a.Status.Stale {
+		return nil
+	}
+	r := &apipb.PlanRequest{AllNetworks: slices.Contains(chosen, allNetworks)}
+	if !r.AllNetworks {
+		r.Networks = chosen
+	}
+	v.OutageCommand = ui.Clusterctl("plan").WithEach("--network", r.Networks).When(r.AllNetworks, "--all-networks").String()
+	var err error
+	v.Outage, err = ui.ReadWithin(a, ui.PanelTime, ui.Service.Plan, r)
+	return err
+}
+
+// whatIfPage shows the effect of the failure of the chosen nodes or networks.
 func whatIfPage(a ui.Request) error {
 	lost := a.Query["node"]
 	v := &whatIfView{Nodes: ui.Field{Name: "node", Kind: "several", Options: ui.NodeOptions(a.Status), Values: lost}}
@@ -194,5 +222,5 @@ func whatIfPage(a ui.Request) error {
 	if len(lost) > 0 && !a.Status.Stale {
 		v.Plan, v.Command = nodes.FailurePlan(a, lost...), ui.Clusterctl("plan").WithEach("--kill", lost).String()
 	}
-	return nil
+	return v.addOutage(a)
 }

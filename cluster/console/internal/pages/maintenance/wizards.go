@@ -20,7 +20,8 @@ var disarmCluster = ui.Wizard{
 	Prepare: func(a ui.Request, in ui.Input) (ui.Plan, error) {
 		r := &apipb.DisarmRequest{ForMs: in.Millis("for"), Why: in.Get("why")}
 		return ui.Plan{
-			Title: a.T("Disarm the cluster for %s?", a.SpanText(r.ForMs)), Warning: a.T("If a node fails meanwhile, its VMs are not restarted."),
+			Title:   a.T("Disarm the cluster for %s?", a.SpanText(r.ForMs)),
+			Warning: a.T("If a node fails meanwhile, its VMs are not restarted. A node that is cut off keeps its VMs, but stops its services."),
 			Command: ui.Clusterctl("disarm").With("--for", ui.DurationValue(r.ForMs)).With("--why", r.Why),
 			Run:     ui.Calling(ui.Service.Disarm, r, i18n.Say("The cluster is disarmed.")),
 		}, nil

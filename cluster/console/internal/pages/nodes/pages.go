@@ -101,6 +101,8 @@ func node(a ui.Request) (err error) {
 		a.OfferButtons(a.Opener("drain", a.T("Drain this node"), "node", n.Name))
 	case "draining", "drained":
 		a.OfferButtons(a.Opener("resume", a.T("Resume this node"), "node", n.Name))
+	case "silent", "isolated", "fencing":
+		a.OfferButtons(a.Opener("fence-now", a.T(a.Server.Wizards["fence-now"].Title), "node", n.Name))
 	case "quarantined":
 		a.Health.Acts = []ui.Button{{Name: "clear", On: n.Name, Was: ui.NodeState(n), Says: a.T("End the quarantine")}}
 	}

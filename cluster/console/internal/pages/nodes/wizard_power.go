@@ -31,7 +31,7 @@ var switchNodeOff = ui.Wizard{
 func stopFields(a ui.Request, in ui.Input) ([]ui.Field, error) {
 	return []ui.Field{
 		ui.SubjectField(in, "node"), forceField(a),
-		{Name: "without-quorum", Label: "Even if the other nodes lose their quorum, and all VMs stop", Kind: "tick", Advanced: true},
+		{Name: "without-quorum", Label: "Even if the other nodes lose their quorum", Kind: "tick", Advanced: true},
 	}, nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
+	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/console/internal/i18n"
 	"quorate/cluster/console/internal/pages/backups"
@@ -290,11 +291,19 @@ func (v *machineView) readLog(a ui.Request) {
 	}
 }
 
+func hasIsolatedOwner(p *ui.Page, g *apipb.GroupInfo) bool {
+	return ui.NodeNamed(p.Status, g.Owner).GetState() == answer.Isolated
+}
+
 func machineHealth(p *ui.Page, g *apipb.GroupInfo, why *apipb.ExplainResponse) ui.Health {
 	h := ui.Health{Sign: cmp.Or(p.Shape(g.State), "well")}
 	start, off := ui.GroupButton(g, "start", p.T("Start")), ui.GroupButton(g, "off", p.T("Switch off"))
 	start.First, off.Loses = true, p.T("This cuts the power of %s. Data that it has not written to its disks is lost.", g.Name)
 	switch {
+	case g.State == answer.Held: // no button could reach its node
+		h.Title = p.T("%s is held on %s.", g.Name, g.Owner)
+	case g.State == "online" && hasIsolatedOwner(p, g):
+		h.Sign, h.Title = "risk", p.T("%s runs on %s.", g.Name, g.Owner)
 	case g.MigratingTo != "":
 		h.Sign, h.Title = "busy", p.T("%s moves to %s.", g.Name, g.MigratingTo)
 		h.Texts = []string{p.T("It keeps running on %s meanwhile.", g.Owner)}
@@ -323,7 +332,7 @@ func machineHealth(p *ui.Page, g *apipb.GroupInfo, why *apipb.ExplainResponse) u
 		h.Title = fmt.Sprintf("%s: %s.", g.Name, p.Word(g.State))
 		h.Acts = []ui.Button{off}
 	}
-	if g.Detail != "" && g.State != "online" {
+	if g.Detail != "" && (g.State != "online" || hasIsolatedOwner(p, g)) {
 		h.Texts = append(h.Texts, i18n.Sentence(p.ReportedText(g.CodedDetail.Text(g.Detail))))
 	}
 	return h
