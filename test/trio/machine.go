@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -110,6 +112,13 @@ func (n *Node) killAll() int {
 		close(m.ended)
 	}
 	return killed
+}
+
+// machineNames returns the sorted names of the node's VMs.
+func (n *Node) machineNames() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Sorted(maps.Keys(n.processes))
 }
 
 // machine is a fake QEMU process, whose guest shuts down as soon as it is asked to.

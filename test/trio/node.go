@@ -107,7 +107,7 @@ func (n *Node) startNoded() error {
 		return &http.Client{Transport: &http.Transport{TLSClientConfig: id.ClientTLS(0, "http/1.1")}}, nil
 	})
 	noded := &keepertest.Noded{
-		Listen: fmt.Sprintf(":%d", n.opt.KeeperPort), Kill: n.killAll,
+		Listen: fmt.Sprintf(":%d", n.opt.KeeperPort), Kill: n.killAll, Machines: n.machineNames,
 		Renew: func(ctx context.Context, addr string, q *keeperpb.RenewRequest) (*keeperpb.RenewResponse, error) {
 			c, err := lease()
 			if n.cut.Load() {
