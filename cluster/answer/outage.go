@@ -155,7 +155,8 @@ func AddOwnOutageToGroup(g *apipb.GroupInfo, node string, noded *keeperpb.Status
 // outageProblem returns the problem of a node that is affected by an outage, or an empty text.
 func outageProblem(n *apipb.NodeInfo) message.Text {
 	text := n.CodedReason.Text(n.Reason)
-	switch why := reason(text); {
+	why := reason(text)
+	switch {
 	case n.State == Held:
 		return catalog.NodeHoldsVMs.With(n.Name, why)
 	case n.State == Isolated && n.Wait == nil: // it is the node's own view, in which nothing can be fenced

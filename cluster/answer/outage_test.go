@@ -122,7 +122,9 @@ func TestPlanOfOutage(t *testing.T) {
 		"both by name":                      {func(_ *pb.State, o *outage) { o.Networks = []string{"LAN", "san"} }, "held", "s1", true},
 		"all":                               {func(_ *pb.State, o *outage) { o.All = true }, "held", "s1", true},
 		"no taker":                          {func(s *pb.State, _ *outage) { s.Groups["web"].MemoryMib = 1 << 20 }, "runs", "s1", false},
-		"disarmed":                          {func(s *pb.State, _ *outage) { s.Cluster.Disarmed = &pb.Disarmed{LeftMs: 1_800_000} }, "runs", "s1", false},
+		"disarmed": {
+			func(s *pb.State, _ *outage) { s.Cluster.Disarmed = &pb.Disarmed{LeftMs: 1_800_000} }, "runs", "s1", false,
+		},
 		"fenced for its volume": {
 			func(s *pb.State, _ *outage) { s.Groups["web"].MemoryMib, s.Volumes["V"].Coordinator = 1<<20, 1 }, "stops", "", false,
 		},

@@ -159,7 +159,8 @@ func TestHoldIsShownOnlyWithAVisibleVM(t *testing.T) {
 	if !v.Shows(e) {
 		t.Error("the hold of the user's VM is not shown")
 	}
-	if v.Filter(e); !strings.HasSuffix(e.Text, ": (another VM), web") {
+	v.Filter(e)
+	if !strings.HasSuffix(e.Text, ": (another VM), web") {
 		t.Errorf("the event is %q, want only web named", e.Text)
 	}
 }
