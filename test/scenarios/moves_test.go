@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"sync"
@@ -122,17 +121,7 @@ func nothingOn(s *stage.Stage, node string) {
 }
 
 // eventsOf returns the texts of all events of a kind, in order, or none while s2 does not respond.
-func eventsOf(s *stage.Stage, kind string) (out []string) {
-	text, _, _ := s.Ctl("s2", "events", "-o", "json")
-	for line := range strings.Lines(text) {
-		var e struct{ Kind, Text string }
-		s.Check(json.Unmarshal([]byte(line), &e))
-		if e.Kind == kind {
-			out = append(out, e.Text)
-		}
-	}
-	return out
-}
+func eventsOf(s *stage.Stage, kind string) []string { return s.Events("s2", kind) }
 
 // migrationScenarios covers faults during a migration. The VM must always keep running on exactly one node.
 func migrationScenarios() []scenario {

@@ -46,6 +46,8 @@ type scenario struct {
 	alone bool
 	// twoPaths scenarios have two storage networks, and share their own cluster.
 	twoPaths bool
+	// pinged scenarios share their own cluster of three nodes, whose VM is a stage.Guest. Each waits for a healthy cluster itself.
+	pinged bool
 	// holds scenarios are fresh ones whose daemons can be held at a step (internal/hold).
 	holds bool
 	play  func(s *stage.Stage)
@@ -56,7 +58,7 @@ func scenarios() []scenario {
 	return slices.Concat(faultScenarios(), partitionScenarios(), daemonScenarios(), migrationScenarios(), storageScenarios(), lunScenarios(),
 		sanPaths(), volumeScenarios(), writerScenarios(), operationScenarios(), powerScenarios(), isolationScenarios(), votes(),
 		witnessScenarios(), membershipScenarios(), storageMoves(), maintenanceScenarios(), balanceScenarios(), groupScenarios(),
-		sizingScenarios(), rehearsalScenarios(), uplinkScenarios(),
+		sizingScenarios(), rehearsalScenarios(), uplinkScenarios(), switchScenarios(),
 		databaseScenarios(), guestScenarios(), hardwareScenarios(), checkpointScenarios(), replicaScenarios(), backupScenarios(),
 		recoveryScenarios(), windowsScenarios(), earlyStartScenarios(), earlyStartCuts(), partialRestoreScenarios(), sanReplacements())
 }
@@ -65,7 +67,7 @@ func scenarios() []scenario {
 func TestScenarios(t *testing.T) {
 	row := map[int][]scenario{}
 	var sizes []int
-	var twoPaths []scenario
+	var twoPaths, pinged []scenario
 	for _, sc := range scenarios() {
 		if !*all && !sc.quick {
 			continue
@@ -90,6 +92,10 @@ func TestScenarios(t *testing.T) {
 			twoPaths = append(twoPaths, sc)
 			continue
 		}
+		if sc.pinged {
+			pinged = append(pinged, sc)
+			continue
+		}
 		if !slices.Contains(sizes, sc.nodes) {
 			sizes = append(sizes, sc.nodes)
 		}
@@ -99,6 +105,7 @@ func TestScenarios(t *testing.T) {
 		play(t, n, row[n])
 	}
 	play(t, 2, twoPaths)
+	play(t, 3, pinged)
 }
 
 // play runs a sequence of scenarios on one cluster. It starts no lab if none of them is selected.
@@ -110,6 +117,10 @@ func play(t *testing.T, nodes int, row []scenario) {
 				s = stage.RaiseWithTwoPaths(t, nodes)
 				s.Create("--portal", lab.Portal2)
 				s.Furnish()
+			} else if s == nil && sc.pinged {
+				s = stage.Raise(t, nodes)
+				s.CreateWithGuests(stage.Machine)
+				s.Healthy()
 			} else if s == nil {
 				s = stage.Raise(t, nodes)
 				s.Create()
@@ -117,6 +128,10 @@ func play(t *testing.T, nodes int, row []scenario) {
 			}
 			in := s.In(sub)
 			in.Tell("%s: %s", sc.name, sc.story)
+			if sc.pinged {
+				sc.play(in)
+				return
+			}
 			in.Healthy()
 			sc.play(in)
 			in.Healthy()

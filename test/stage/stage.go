@@ -47,6 +47,7 @@ type watched struct {
 	followed string // the VM whose console is watched; empty: Machine
 	// volume has the VM's directory; empty: Volume1.
 	volume string
+	guests []*guestOutput
 	wg     sync.WaitGroup
 	closed sync.Once
 }
