@@ -64,7 +64,7 @@ func daemonScenarios() []scenario {
 			play: nodedUpgraded,
 		},
 		scenario{
-			name: "noded-away", story: "noded on the VM's node is down for longer than its lease; the VM is killed there, and starts elsewhere",
+			name: "noded-away", story: "noded on the VM's node is down for longer than its lease; the VM is held there, and starts elsewhere",
 			nodes: 2,
 			play:  nodedAway,
 		},
@@ -114,8 +114,18 @@ func nodedAway(s *stage.Stage) {
 	_, _, before := s.MustStatus("s2").Owner()
 	s.Signal("s1", "noded", syscall.SIGKILL)
 	s.MovedTo("s2", before)
+	checkNotRunningOn(s, "s1")
 	s.StartDaemon("s1", "noded")
 	s.Healthy()
+}
+
+// checkNotRunningOn requires that each process of the VM on a node is frozen.
+func checkNotRunningOn(s *stage.Stage, node string) {
+	for _, p := range s.VMProcesses(stage.Machine) {
+		if p.Node == node && !p.Frozen {
+			s.Fatalf("process %d of the VM runs on %s, which has no lease; want it frozen or killed", p.PID, node)
+		}
+	}
 }
 
 func nodedAndHolderKilled(s *stage.Stage) {
@@ -154,15 +164,13 @@ func hangScenarios() []scenario {
 		},
 		{
 			name:  "noded-hangs",
-			story: "noded on the VM's node hangs for longer than its lease; the mount holder kills the VM, which starts elsewhere", nodes: 2,
+			story: "noded on the VM's node hangs for longer than its lease; the mount holder freezes the VM, which starts elsewhere", nodes: 2,
 			play: func(s *stage.Stage) {
 				s.Home("s1")
 				_, _, before := s.MustStatus("s2").Owner()
 				s.FreezeOne("s1", stage.Keeper)
 				s.MovedTo("s2", before)
-				if n := s.Processes("s1"); n != 0 {
-					s.Fatalf("%d processes of the VM remain on the node whose noded hangs", n)
-				}
+				checkNotRunningOn(s, "s1")
 				s.Counts()
 				s.ThawOne("s1", stage.Keeper)
 				s.Healthy()

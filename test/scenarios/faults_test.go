@@ -63,35 +63,13 @@ func (f fault) play(s *stage.Stage, node string) {
 	}
 }
 
-// partitionScenarios partitions two nodes while both reach the SAN. One side keeps quorum, and the other stops its VMs.
+// partitionScenarios partitions two nodes while both reach the SAN. One side keeps quorum.
 func partitionScenarios() []scenario {
 	var out []scenario
 	for _, node := range []string{"s1", "s2"} {
 		out = append(out, scenario{
 			name: "split-" + node, story: "the nodes are partitioned, and both reach the SAN; the VM runs on " + node, nodes: 2, quick: true,
-			play: func(s *stage.Stage) {
-				s.Home(node)
-				s.Cut(node, lab.Clients, lab.Migration)
-				s.Eventually("one side has quorum and the VM", func() error {
-					have, running := 0, 0
-					for _, n := range s.Lab.Nodes() {
-						st, err := s.StatusOf(n)
-						if err != nil {
-							return err
-						}
-						if !st.Stale {
-							have++
-						}
-						running += s.Processes(n)
-					}
-					if have != 1 || running != 1 {
-						return fmt.Errorf("%d sides have quorum, %d processes of the VM", have, running)
-					}
-					return nil
-				})
-				s.Counts()
-				s.Heal(node, lab.Clients, lab.Migration)
-			},
+			play: func(s *stage.Stage) { split(s, node) },
 		})
 	}
 	return append(out, scenario{
@@ -110,4 +88,44 @@ func partitionScenarios() []scenario {
 			}
 		},
 	})
+}
+
+// split checks that the VM keeps running on either side, and that it leaves the side without quorum when that is fenced.
+func split(s *stage.Stage, node string) {
+	s.Home(node)
+	p := s.OnlyProcess(stage.Machine)
+	_, _, before := s.MustStatus(node).Owner()
+	s.Cut(node, lab.Clients, lab.Migration)
+	winner := awaitOneSide(s)
+	s.Counts()
+	s.Survives(p)
+	if winner != node {
+		s.FenceNow(winner, node)
+		s.MovedTo(winner, before)
+		nothingOn(s, node)
+		s.Counts()
+	}
+	s.Heal(node, lab.Clients, lab.Migration)
+}
+
+// awaitOneSide waits until exactly one node has quorum, and returns it.
+func awaitOneSide(s *stage.Stage) string {
+	var sides []string
+	s.Eventually("one side has quorum", func() error {
+		sides = nil
+		for _, n := range s.Lab.Nodes() {
+			st, err := s.StatusOf(n)
+			if err != nil {
+				return err
+			}
+			if !st.Stale {
+				sides = append(sides, n)
+			}
+		}
+		if len(sides) != 1 {
+			return fmt.Errorf("%v have quorum", sides)
+		}
+		return nil
+	})
+	return sides[0]
 }

@@ -35,7 +35,7 @@ func storageScenarios() []scenario {
 		},
 		{
 			name: "san-path-of-leader", story: "the leader's path to the SAN is cut, and then the VM's node loses power: " +
-				"the third node fences it, and the VM restarts", nodes: 3,
+				"the leader cannot read heartbeats, and waits; on request the third node fences it, and the VM restarts", nodes: 3,
 			play: sanPathOfLeader,
 		},
 		{
@@ -132,7 +132,8 @@ func sanPathOfLeader(s *stage.Stage) {
 		s.Cut(leader, lab.Storage)
 		awaitAccess(s, leader, "redirected")
 		boots := len(s.Console().Boots)
-		s.Kill(victim)
+		s.AwaitEvent(third, "node-silent", func() { s.Kill(victim) })
+		s.FenceNow(third, victim)
 		s.Eventually("the VM restarted", func() error { return booted(s, boots) })
 		s.Counts()
 		s.Heal(leader, lab.Storage)
@@ -292,15 +293,15 @@ func powerScenarios() []scenario {
 			play: func(s *stage.Stage) { both(s, "s2") },
 		},
 		{
-			name: "all-hang", story: "both nodes hang past their leases and resume: the VM restarts exactly once", nodes: 2,
+			name: "all-hang", story: "both nodes hang past their leases and resume: the VM continues", nodes: 2,
 			play: func(s *stage.Stage) {
-				boots := len(s.Console().Boots)
-				s.Hang("s1")
-				s.Hang("s2")
-				s.Pass(5 * time.Second)
-				s.Wake("s2")
-				s.Wake("s1")
-				s.Eventually("the VM restarted", func() error { return booted(s, boots) })
+				checkVMUnaffected(s, "s1", func() {
+					s.Hang("s1")
+					s.Hang("s2")
+					s.Pass(5 * time.Second)
+					s.Wake("s2")
+					s.Wake("s1")
+				})
 			},
 		},
 		{

@@ -108,6 +108,7 @@ func onTwoVolumes(s *stage.Stage) {
 	deleteLUN(s, "S")
 	s.Kill("s2")
 	awaitOffline(s, secondVolume)
+	s.FenceNow("s1", "s2")   // the leader would wait, since no other node has both volumes
 	s.Pass(15 * time.Second) // several times as long as a failover takes
 	if owner, _, epoch := s.MustStatus("s1").Owner(); epoch != before || s.Processes("s1") != 0 {
 		s.Fatalf("the VM passed to %s although s2 is not fenced on %s", owner, secondVolume)

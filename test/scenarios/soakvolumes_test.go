@@ -89,21 +89,19 @@ func nodedKilled(s *stage.Stage, node string, home bool) {
 	}
 }
 
-// awaitWinner waits until one of two sides has quorum and coordinates the volume.
+// awaitWinner waits until one of two sides has quorum and coordinates the volume. It ends the wait for a loser that runs the VM.
 func awaitWinner(s *stage.Stage, _ string) {
-	s.Eventually("one side has quorum and coordinates the volume", func() error {
-		var ruling []string
-		for _, n := range s.Lab.Nodes() {
-			st, err := s.StatusOf(n)
-			if err != nil {
-				return err
-			}
-			if v := st.Volumes[0]; !st.Stale && v.Coordinator == n && v.State == "online" && st.Node(s.Other(n)) != "up" {
-				ruling = append(ruling, n)
-			}
+	winner := awaitOneSide(s)
+	if loser := s.Other(winner); s.Processes(loser) > 0 {
+		s.FenceNow(winner, loser)
+	}
+	s.Eventually(winner+" coordinates the volume alone", func() error {
+		st, err := s.StatusOf(winner)
+		if err != nil {
+			return err
 		}
-		if len(ruling) != 1 {
-			return fmt.Errorf("these do: %v", ruling)
+		if v := st.Volumes[0]; v.Coordinator != winner || v.State != "online" || st.Node(s.Other(winner)) == "up" {
+			return fmt.Errorf("the volume is %+v, and the nodes are %+v", v, st.Nodes)
 		}
 		return nil
 	})
