@@ -107,7 +107,7 @@ release: ## build all that users download from the last commit, in bin/release; 
 	@packaging/release '$(abspath $(BIN))/release'
 
 .PHONY: demo
-demo: lab-deps build ## a live demo on this host: create a cluster, migrate a VM, cut the power
+demo: lab-deps build ## a live demo on this host: create a cluster, migrate a VM, cut the switch and the power
 	@$(GO) build -o $(BIN)/demo ./test/demo
 	@$(BIN)/demo
 

@@ -1,6 +1,7 @@
 // Command demo demonstrates Quorate on a single host. It starts a lab with two nodes and a SAN, creates a
-// cluster with a witness, puts a VM on a shared volume, live-migrates it, cuts the power of its node, and
-// shows that the VM restarts without losing an acknowledged write.
+// cluster with a witness, puts a VM on a shared volume, live-migrates it, and shows that it continues after
+// an outage of the switch. It then cuts the power of its node, and shows that the VM restarts without losing an
+// acknowledged write.
 //
 // `make demo` runs it as root, with the programs of cmd in the same directory. Every command is printed with
 // its output, and checked. If a step fails, the demo prints the error and the tails of the daemons' logs, and

@@ -50,6 +50,10 @@ func (d *demo) steps(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	d.title(fmt.Sprintf("Switch the network off for %.0f seconds", outageLength.Seconds()))
+	if err := d.outage(ctx); err != nil {
+		return err
+	}
 	d.title("Cut the power of " + second)
 	f, err := d.cut(ctx)
 	if err != nil {
