@@ -11,6 +11,7 @@
 //   - lead.go has one administrator start slow operations, and limits how many other commands overlap them.
 //   - effects.go checks that the cluster's state follows from the commands and their exit statuses.
 //   - disks.go checks that the guests' disk contents follow from their writes and the commands.
+//   - kills.go checks that no VM's process ends without a fence, a power cut or a request.
 //   - checks.go looks for leftover processes, files and unfinished work.
 //   - teams.go follows each round with two administrators by tag, whose VMs root hands over; team_operations.go has their
 //     commands. markers.go checks that what one team writes reaches the other only by a handover.

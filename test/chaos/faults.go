@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"syscall"
 	"time"
@@ -19,9 +20,11 @@ type fault struct {
 	inject func(ctx context.Context, r *rig.Rig, node string) (repair func() error, err error)
 }
 
+const powerCut = "power-cut"
+
 // The longest faults outlast the timings of the sensitivity wan, so that nodes are fenced.
 var faults = []fault{
-	{"power-cut", 3, 15 * time.Second, cutPower},
+	{powerCut, 3, 15 * time.Second, cutPower},
 	{"hang", 1, 16 * time.Second, hangNode},
 	{"kill-clusterd", 5, 3 * time.Second, killDaemon("clusterd")},
 	{"kill-noded", 2, time.Second, killDaemon("noded")},
@@ -29,6 +32,9 @@ var faults = []fault{
 	{"cut-storage", 1, 16 * time.Second, cutNetwork(lab.Storage)},
 	{"cut-clients", 1, 8 * time.Second, cutNetwork(lab.Clients)},
 	{"cut-migration", 1, 8 * time.Second, cutNetwork(lab.Migration)},
+	{"switch-off", 2, 16 * time.Second, cutEverywhere("all")},
+	{"cluster-networks-off", 2, 16 * time.Second, cutEverywhere(lab.Clients, lab.Migration)},
+	{"isolate", 1, 16 * time.Second, isolateNode},
 	{"full-volume1", 1, 6 * time.Second, fillVolume(rig.Volume1)},
 	{"full-volume2", 1, 6 * time.Second, fillVolume(rig.Volume2)},
 	{"full-target", 2, 8 * time.Second, fillTarget},
@@ -52,6 +58,25 @@ func cutNetwork(network string) func(context.Context, *rig.Rig, string) (func() 
 	return func(ctx context.Context, r *rig.Rig, node string) (func() error, error) {
 		return func() error { return r.Lab.Heal(ctx, node, network) }, r.Lab.Cut(ctx, node, network)
 	}
+}
+
+// cutEverywhere cuts networks on all nodes, as the failure of their switch does.
+func cutEverywhere(networks ...string) func(context.Context, *rig.Rig, string) (func() error, error) {
+	return func(ctx context.Context, r *rig.Rig, _ string) (func() error, error) {
+		everywhere := func(change func(context.Context, string, string) error) (err error) {
+			for _, node := range r.Members() {
+				for _, network := range networks {
+					err = errors.Join(err, change(ctx, node, network))
+				}
+			}
+			return err
+		}
+		return func() error { return everywhere(r.Lab.Heal) }, everywhere(r.Lab.Cut)
+	}
+}
+
+func isolateNode(_ context.Context, r *rig.Rig, node string) (func() error, error) {
+	return func() error { return r.Lab.Rejoin(node) }, r.Lab.Isolate(node)
 }
 
 func fillVolume(volume string) func(context.Context, *rig.Rig, string) (func() error, error) {
@@ -83,6 +108,9 @@ func (r *run) injectFaults(ctx context.Context, random *rand.Rand, until time.Ti
 		r.history.begin(&command{text: f.name, vm: allVMs, effects: []effect{{"owner", anyValue}}})
 		r.count("fault "+f.name, 0)
 		r.logf("fault on %s: %s", node, f.name)
+		if f.name == powerCut {
+			r.history.losesPower(node)
+		}
 		repair, err := f.inject(ctx, r.rig, node)
 		if err == nil {
 			time.Sleep(between(f.longest/10, f.longest))

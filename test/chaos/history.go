@@ -29,6 +29,7 @@ type history struct {
 	// standby is the node of the second site, and copies are the reports of its guests. They fork the disks, so they are kept apart.
 	standby string
 	copies  []rig.Report
+	kills   killWatch
 }
 
 // nextNumber returns a number for a name that was never used.
@@ -55,6 +56,7 @@ func (h *history) nowLocked() instant {
 			if out.Node == h.standby {
 				h.copies = append(h.copies, r)
 			} else {
+				h.kills.noteReport(out.VM, out.Node, h.last)
 				h.disks.addSighting(vmID(out.VM), sighting{r, h.last, out.Node})
 			}
 		}

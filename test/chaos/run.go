@@ -159,7 +159,7 @@ func (r *run) chooseOperations(ctx context.Context) {
 	}
 }
 
-// followGuests reads the consoles until stop is called, so that no log is missed.
+// followGuests reads the consoles and lists the VMs' processes until stop is called, so that no log is missed.
 func (r *run) followGuests() (stop func()) {
 	quit := make(chan struct{})
 	var follower sync.WaitGroup
@@ -169,7 +169,7 @@ func (r *run) followGuests() (stop func()) {
 			case <-quit:
 				return
 			case <-time.After(100 * time.Millisecond):
-				r.history.now()
+				r.followProcesses()
 			}
 		}
 	})
@@ -191,6 +191,7 @@ func (r *run) playRound(ctx context.Context, round uint64) {
 	}) {
 		return
 	}
+	r.beginKillWatch()
 	var workers sync.WaitGroup
 	until := time.Now().Add(r.round)
 	random := func(worker int) *rand.Rand { return rand.New(rand.NewPCG(r.seed, round<<16|uint64(worker))) }
@@ -203,6 +204,7 @@ func (r *run) playRound(ctx context.Context, round uint64) {
 	workers.Wait()
 
 	r.check(ctx, "stuck", r.settle)
+	r.check(ctx, "needless-kill", r.checkKills)
 	r.check(ctx, "rename-stays-incomplete", r.repeatRenames)
 	r.check(ctx, "cannot-be-added", r.adoptVMs)
 	forked := r.history.forked()
@@ -219,6 +221,7 @@ func (r *run) playRound(ctx context.Context, round uint64) {
 	}
 	r.check(ctx, "verdict-untrue", func(ctx context.Context) error { return r.tryVerdict(ctx, random(r.admins+1)) })
 	r.check(ctx, "replication-stays", r.endReplication)
+	r.check(ctx, "needless-kill", func(ctx context.Context) error { return r.rideOutOutage(ctx, random(r.admins+2)) })
 	r.report(r.history.judgeDisks(forked))
 	soon := func(check func(context.Context) error) func(context.Context) error {
 		return func(ctx context.Context) error {
@@ -359,7 +362,8 @@ func (r *run) count(name string, status int) {
 func (r *run) summary() string {
 	r.history.mu.Lock()
 	defer r.history.mu.Unlock()
-	text := fmt.Sprintf("seed %d: %d acknowledged writes; commands by exit status:", r.seed, r.history.disks.writes)
+	text := fmt.Sprintf("seed %d: %d acknowledged writes; %d ended VM processes, of which %d were needless kills; commands by exit status:",
+		r.seed, r.history.disks.writes, r.history.kills.judged, r.history.kills.needless)
 	for _, name := range slices.Sorted(maps.Keys(r.statuses)) {
 		text += fmt.Sprintf("\n%-20s", name)
 		for _, status := range slices.Sorted(maps.Keys(r.statuses[name])) {
