@@ -241,8 +241,8 @@ bench-failover: lab-deps build ## time from power cut to VM start, compared with
 	$(BIN)/bench-failover -cuts $(or $(CUTS),$(if $(VMS),3,50)) -vms $(or $(VMS),1)
 
 .PHONY: test-nfs
-test-nfs: lab-deps ## a witness, a directory and a group that moves, on real NFS servers, in a QEMU VM: 5 minutes
-	QUORATE_NFS=1 $(VERBOSE_TEST) -timeout=20m ./test/nfs
+test-nfs: lab-deps ## a witness, a directory and a group that moves, on real NFS servers, in a QEMU VM: 10 minutes
+	QUORATE_NFS=1 $(VERBOSE_TEST) -timeout=35m ./test/nfs
 
 .PHONY: test-smb
 test-smb: lab-deps ## backups on a Samba share that hangs, fills up and changes its password, in a QEMU VM; installs samba: 6 minutes

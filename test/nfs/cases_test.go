@@ -25,6 +25,7 @@ func inside(t *testing.T) {
 	t.Run("LostLockIsNotReclaimed", func(t *testing.T) { lostLockIsNotReclaimed(t, s, a, b) })
 	t.Run("ShareOutlivesItsServer", func(t *testing.T) { shareOutlivesItsServer(t, s, a, b) })
 	t.Run("ClusterOnAShare", func(t *testing.T) { clusterOnAShare(t, a, b) })
+	t.Run("VMsOnAShare", func(t *testing.T) { vmsOnAShare(t, newClient(t, 6, "n1"), newClient(t, 7, "n2")) })
 	t.Run("GroupMovesWithFilesOpen", func(t *testing.T) { groupMoves(t, b, newClient(t, 4, "s1"), newClient(t, 5, "s2")) })
 	t.Run("SameNameIsRefused", func(t *testing.T) { sameNameIsRefused(t, a, twin) })
 }

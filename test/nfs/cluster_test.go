@@ -78,14 +78,19 @@ func (c *client) whole(t *testing.T, hosts ...string) (s standing, took time.Dur
 	return s, took
 }
 
-// clusterOnAShare runs a real two-node cluster with its witness on the share. The witness's host is isolated,
-// and the other node continues alone once the file server has broken the lock.
-func clusterOnAShare(t *testing.T, a, b *client) {
+// configureNodes writes the files that all nodes have in common.
+func configureNodes(t *testing.T) {
 	must(t, os.MkdirAll(clusterShare, 0o755))
 	must(t, os.MkdirAll("/etc/quorate", 0o755))
 	must(t, os.WriteFile("/etc/quorate/enroll.key", []byte("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n"), 0o600))
 	// An emulated VM responds slowly.
 	must(t, os.WriteFile("/etc/quorate/clusterd.yaml", []byte("profile: wan\n"), 0o600))
+}
+
+// clusterOnAShare runs a real two-node cluster with its witness on the share. The witness's host is isolated,
+// and the other node continues alone once the file server has broken the lock.
+func clusterOnAShare(t *testing.T, a, b *client) {
+	configureNodes(t)
 	for _, c := range []*client{a, b} {
 		c.mount(t, "cluster", plain, 0)
 		c.start(t, "noded")

@@ -1,6 +1,6 @@
 // Package nfs tests against a real NFS server and real clients what other tests cover with fakes: which
-// mounts can protect a witness, how locks are lost and kept, directories as volumes, and a group with a share
-// that moves while a client uses it.
+// mounts can protect a witness, how locks are lost and kept, directories as volumes, VMs on them during
+// outages, and a group with a share that moves while a client uses it.
 //
 // It boots Debian's cloud kernel in QEMU, because the host may lack NFS. Everything runs in that VM: the
 // kernel's nfsd in the initial network namespace, and clients in others, each with its own host name and a

@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -18,8 +19,8 @@ const (
 	outsideEnv = "QUORATE_NFS"
 	insideEnv  = "QUORATE_NFS_INSIDE"
 	// bootLimit is the timeout for the whole run of the VM.
-	bootLimit = 12 * time.Minute
-	memoryMiB = 1536
+	bootLimit = 25 * time.Minute
+	memoryMiB = 2560
 )
 
 var modules = []string{"bridge", "veth", "fuse", "loop", "nfsd", "nfsv3", "nfsv4", "crc32c_generic", "md5"}
@@ -37,7 +38,7 @@ func TestOverNFS(t *testing.T) {
 	defer cancel()
 	kernel, cache := minivm.ForTest(ctx, t)
 	chosen := cmp.Or(flag.Lookup("test.run").Value.String(), "^TestOverNFS$") // perhaps a single case
-	args := "-test.v -test.run '" + chosen + "' -test.timeout 11m"
+	args := "-test.v -test.run '" + chosen + "' -test.timeout 24m"
 	kernel.Run(ctx, t, memoryMiB, minivm.Initrd{
 		Modules: modules,
 		Files:   files(ctx, t, cache),
@@ -48,7 +49,7 @@ func TestOverNFS(t *testing.T) {
 // packages lists the Debian packages whose programs run in the VM.
 var packages = []string{"nfs-kernel-server", "e2fsprogs"}
 
-// files returns the VM's programs: the test binary, the product, and the file server's tools.
+// files returns the VM's programs: the test binary, the product, QEMU, and the file server's tools.
 func files(ctx context.Context, t *testing.T, cache string) map[string][]byte {
 	t.Helper()
 	root := filepath.Join(cache, "nfs")
@@ -61,9 +62,30 @@ func files(ctx context.Context, t *testing.T, cache string) map[string][]byte {
 	}
 	must(t, m.Put("etc/netconfig", filepath.Join(root, "etc/netconfig")))
 	m.All["etc/exports"] = nil
+	putQEMU(t, &m)
 	must(t, m.Build(ctx, "bin/nfs.test", "test", "-c", "."))
 	for _, p := range []string{"clusterd", "noded", "clusterctl"} {
 		must(t, m.Build(ctx, "bin/"+p, "build", "quorate/cmd/"+p))
 	}
 	return m.All
+}
+
+// putQEMU adds the host's QEMU, with what a VM needs that has a BIOS and no NIC.
+func putQEMU(t *testing.T, m *minivm.Files) {
+	t.Helper()
+	for _, name := range []string{"qemu-system-x86_64", "qemu-img"} {
+		path, err := exec.LookPath(name)
+		must(t, err)
+		must(t, m.Put("usr/bin/"+name, path))
+	}
+	for _, pattern := range []string{
+		"/usr/lib/x86_64-linux-gnu/qemu/accel-tcg-x86_64.so", "/usr/share/seabios/*.bin", "/usr/share/qemu/kvmvapic.bin",
+		"/usr/share/qemu/keymaps/en-us",
+	} {
+		paths, err := filepath.Glob(pattern)
+		must(t, err)
+		for _, path := range paths {
+			must(t, m.Put(path[1:], path))
+		}
+	}
 }
