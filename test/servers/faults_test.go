@@ -16,13 +16,17 @@ func powerCut(t *testing.T, b *bed) {
 	app.check(t, b.s1, 2)
 }
 
+// armWatchdog makes noded use the watchdog until its next start. The device keeps real time, so it leaves the slow server little margin.
+func (s *server) armWatchdog(t *testing.T) {
+	s.run(t, "echo 'watchdog: /dev/watchdog' >>/etc/quorate/noded.yaml && systemctl reload noded")
+	s.await(t, "grep -x active /sys/class/watchdog/watchdog0/state")
+	s.run(t, "sed -i /^watchdog/d /etc/quorate/noded.yaml && sync /etc/quorate/noded.yaml /etc/quorate")
+}
+
 // watchdog checks that the watchdog device resets a server whose noded hangs.
 func watchdog(t *testing.T, b *bed) {
 	app := b.needApp(t, b.s2)
-	b.s2.run(t, "echo 'watchdog: /dev/watchdog' >>/etc/quorate/noded.yaml && systemctl reload noded")
-	b.s2.await(t, "grep -x active /sys/class/watchdog/watchdog0/state")
-	// The device keeps real time, so it leaves the slow server little margin. The next boot does not use it.
-	b.s2.run(t, "sed -i /^watchdog/d /etc/quorate/noded.yaml && sync /etc/quorate/noded.yaml /etc/quorate")
+	b.s2.armWatchdog(t)
 	app.check(t, b.s1, 1)
 
 	monitor := b.s2.monitor(t)

@@ -30,6 +30,8 @@ type frame struct {
 	Boot, Acknowledged, Errors uint32
 	Hypervisor                 [12]byte
 	PCR                        [32]byte
+	// RTC is the time of day in BCD, as 0xHHMMSS, and TSC the time stamp counter in units of 2^20 cycles.
+	RTC, TSC uint32
 }
 
 type reply struct {

@@ -37,6 +37,7 @@ var packageParts = []part{
 	{"reboot", reboots},
 	{"power-cut", powerCut},
 	{"watchdog", watchdog},
+	{"switch-off", switchOff},
 	{"system-disk", systemDisk},
 	{"multipath", multipath},
 	{"removal", removal},

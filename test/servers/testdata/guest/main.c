@@ -18,6 +18,7 @@ struct frame {
 	u32 boot, acknowledged, errors;
 	u32 hypervisor[3];
 	u8 pcr[32];
+	u32 rtc, tsc;
 };
 
 extern u8 boot_drive;
@@ -66,11 +67,22 @@ static void read_pcr(u8 *digest) {
 		copy(digest, out + 4 + 30, 32);
 }
 
+// read_clocks reads the time of day from the BIOS (int 1Ah, function 2), and the time stamp counter.
+static void read_clocks(struct frame *f) {
+	u16 ax = 0x0200, hours_minutes = 0, seconds = 0;
+	u32 low, high;
+	asm volatile("int $0x1a" : "+a"(ax), "+c"(hours_minutes), "+d"(seconds) : : "cc");
+	asm volatile("rdtsc" : "=a"(low), "=d"(high));
+	f->rtc = (u32)hours_minutes << 8 | seconds >> 8;
+	f->tsc = high << 12 | low >> 20;
+}
+
 static void send(const u8 *to, u16 kind, int with_pcr) {
 	struct frame f;
 	copy(&f, &state, sizeof f);
 	copy(f.to, to, 6);
 	f.kind = kind;
+	read_clocks(&f);
 	if (with_pcr)
 		read_pcr(f.pcr);
 	nic_send(&f, sizeof f);
