@@ -3,7 +3,7 @@
 //
 // The client owns this node's cache of the volume (attributes, names and extents, protected by leases), its
 // open files and its locks. csv/mount calls it, with one method for each operation. noded calls
-// SetCoordinator when the coordinator changes, and Abort when the node has lost its lease. The client never
+// SetCoordinator when the coordinator changes, and Abort when the node was fenced. The client never
 // decides which node coordinates, and never registers or fences: it is given the gate in front of the LUN.
 //
 // Operations that need the coordinator wait while there is none. Requests are numbered and resent to the next
