@@ -23,7 +23,7 @@ func drained(n *pb.Node) bool { return n.GetDrain().GetDoneMs() != 0 }
 
 // accepting reports whether groups and volumes of other nodes may move to a node.
 func accepting(n *pb.Node) bool {
-	return responsive(n) && !n.Leaving && !draining(n)
+	return Responds(n) && !n.Leaving && !draining(n)
 }
 
 // otherAccepting reports whether any other node can accept the groups and volumes of a node.

@@ -334,7 +334,7 @@ func (d *Database) nodeUp(c *pb.Command, k *pb.NodeUp) *pb.Result {
 func awaitsTakeover(s *pb.State, id uint64) bool {
 	others := false
 	for _, n := range s.Nodes {
-		others = others || n.Id != id && responsive(n) && !draining(n)
+		others = others || n.Id != id && Responds(n) && !draining(n)
 	}
 	if !others {
 		return false

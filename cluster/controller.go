@@ -230,8 +230,9 @@ func (c *Controller) checkLiveness(in Input, n *pb.Node) []*pb.Command {
 	case in.Now.Sub(in.LeaderSince) > p.Lease && noLease > p.Lease+p.LeaseMargin():
 		return c.handleSilence(in, n, catalog.LeaseNotRenewed.With(n.Name, seconds(noLease)), h.Renewed, true)
 	}
-	if out := c.endSilence(in, n); n.Silence != nil {
-		return out
+	ended := c.endSilence(in, n)
+	if n.Silence != nil {
+		return ended
 	}
 	if lost := c.lostPath(in, n); !lost.IsZero() && !c.recovers(in, n) && (!runsVMs(in, n) || c.gainsByFence(in, n, true)) {
 		return c.declareDown(in, n, lost)
@@ -372,7 +373,7 @@ func (c *Controller) fence(in Input, n *pb.Node) []*pb.Command {
 		return nil
 	}
 	var out []*pb.Command
-	if !responsive(in.State.Nodes[n.Fence.Fencer]) && c.fencer(in, n.Id) != n.Fence.Fencer {
+	if !Responds(in.State.Nodes[n.Fence.Fencer]) && c.fencer(in, n.Id) != n.Fence.Fencer {
 		out = append(out, c.declareDown(in, n, n.Fence.CodedReason.Text(n.Fence.Reason))...)
 	}
 	if c.awaitsShutdown(in, n) {

@@ -14,7 +14,7 @@ import (
 
 // A disarmed cluster does nothing without a request: it does not declare nodes dead, fence them, or take
 // over, start or restart groups, and it pauses drains and load balancing. Running VMs and operations
-// continue. Nodes still stop everything when their lease expires, because that keeps a VM from running twice.
+// continue. A node without any lease still holds its VMs, and one without the leader's stops its services and addresses.
 // Quorum is maintained, but no vote is taken away. A volume whose coordinator has reported that it stopped
 // gets a new coordinator, because the VMs of all nodes would wait for it.
 //

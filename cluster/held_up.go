@@ -16,7 +16,7 @@ import (
 // client hangs or only the path between the two is cut. All nodes that need its leases and locks then wait.
 // The coordinator measures that wait while the LUN and the coordinator itself are healthy, and reports nodes
 // that exceed the limit. The leader declares such a node dead and fences it, which is the only proof that it
-// no longer uses its leases and locks. A node whose key is removed from one volume stops everything, so the
+// no longer uses its leases and locks. A node that is fenced on one volume kills all its VMs, so the
 // whole node goes down.
 
 // nodesBlocking returns the nodes that have blocked a volume for too long, if this node coordinates

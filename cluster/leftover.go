@@ -36,7 +36,7 @@ func leftoverActions(s *pb.State, l Local) (out []Action) {
 func firstUserOf(s *pb.State, v *pb.Volume) uint64 {
 	for _, n := range SortedNodes(s) {
 		state := v.GetStatus()[n.Id].GetState()
-		if responsive(n) && !n.Unmonitored && (state == "direct" || state == "redirected") {
+		if Responds(n) && !n.Unmonitored && (state == "direct" || state == "redirected") {
 			return n.Id
 		}
 	}

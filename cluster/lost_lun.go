@@ -149,7 +149,7 @@ func leftKeys(s *pb.State, l Local, v *pb.Volume) []Action {
 func remover(s *pb.State, v *pb.Volume) uint64 {
 	can := func(id uint64) bool {
 		n, st := s.Nodes[id], v.Status[id]
-		return responsive(n) && !n.Unmonitored && st.GetNodeEpoch() == n.Epoch && hasPath(st)
+		return Responds(n) && !n.Unmonitored && st.GetNodeEpoch() == n.Epoch && hasPath(st)
 	}
 	if can(v.Coordinator) {
 		return v.Coordinator

@@ -14,9 +14,6 @@ import (
 	"quorate/quorum"
 )
 
-// Responds reports whether a node is up and the leader is not waiting for it, so that a call to it can succeed.
-func Responds(n *pb.Node) bool { return responsive(n) }
-
 // Outcome is what an outage of networks does to a group.
 type Outcome string
 
@@ -155,7 +152,7 @@ func portalsOfDisk(s *pb.State, disk *pb.Disk) (hosts []string) {
 func (p *outagePlanner) quoratePartition() []uint64 {
 	q := p.s.Quorum
 	witnessStays := HasWitness(q) && p.reachesStorage(cmp.Or(p.s.Disks[q.WitnessDisk].GetName(), q.WitnessShare), p.s.Disks[q.WitnessDisk])
-	nodes := slices.DeleteFunc(SortedNodes(p.s), func(n *pb.Node) bool { return !responsive(n) })
+	nodes := slices.DeleteFunc(SortedNodes(p.s), func(n *pb.Node) bool { return !Responds(n) })
 	for _, first := range nodes {
 		var partition []uint64
 		standing := quorum.Standing{Now: p.Standing.Now, Here: map[uint64]bool{}}

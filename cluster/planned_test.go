@@ -41,6 +41,7 @@ func (w *town) stepWithoutNode2(silence time.Duration) {
 	now := w.now.Add(silence)
 	heard, last := Heard{Raft: now, Renewed: now, Granted: now}, Heard{Raft: w.now, Renewed: w.now, Granted: w.now}
 	in := Input{Now: now, Self: 1, Leader: 1, State: w.State(), Term: 7, LeaderSince: t0, Changing: true}
+	in.Survey = Survey{Began: now, Nodes: []SurveyedNode{{Node: 2, Epoch: w.State().Nodes[2].Epoch}}, Read: true}
 	in.Heard = map[uint64]Heard{1: heard, 2: last, 3: heard}
 	for _, cmd := range w.c.Step(in).Commands {
 		w.do(cmd) // moves from the node are refused once it is down

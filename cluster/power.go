@@ -173,7 +173,7 @@ func StaysOff(s *pb.State, node, epoch uint64) bool {
 // otherUp returns the first other node that is up and not silent, or 0.
 func otherUp(s *pb.State, beside uint64) uint64 {
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
-		if id != beside && responsive(s.Nodes[id]) {
+		if id != beside && Responds(s.Nodes[id]) {
 			return id
 		}
 	}
@@ -205,7 +205,7 @@ func powerActions(s *pb.State, l Local) []Action {
 			continue
 		}
 		by := n.Fence.Fencer
-		if by == id || !responsive(s.Nodes[by]) {
+		if by == id || !Responds(s.Nodes[by]) {
 			by = otherUp(s, id)
 		}
 		switch off := proves(n.Fence, pb.ProofKind_PROOF_KIND_POWER_OFF, ""); {

@@ -35,8 +35,8 @@ func (d *Database) assignLeaseSlots() {
 	}
 }
 
-// responsive reports whether a node is up and the leader is not waiting for it.
-func responsive(n *pb.Node) bool {
+// Responds reports whether a node is up and the leader is not waiting for it, so that a call to it can succeed.
+func Responds(n *pb.Node) bool {
 	return n.GetState() == pb.NodeState_NODE_STATE_UP && n.Silence == nil
 }
 
@@ -107,7 +107,8 @@ func (d *Database) nodeSilence(c *pb.Command, k *pb.NodeSilence) *pb.Result {
 	if k.LeftMs > 0 {
 		n.Silence.UntilMs = c.AtMs + k.LeftMs
 	}
-	switch why, next := SilenceReason(k.Cause), SilenceOutlook(d.s, n, c.AtMs); {
+	why, next := SilenceReason(k.Cause), SilenceOutlook(d.s, n, c.AtMs)
+	switch {
 	case same:
 	case IsIsolated(n):
 		d.event(c, n.Name, catalog.NodeIsolated.With(n.Name, why, next))

@@ -348,7 +348,7 @@ func (c *Controller) gainsByFence(in Input, n *pb.Node, run bool) bool {
 // isHeard reports whether a node is up, and neither this leader nor an earlier one has found it silent.
 func (c *Controller) isHeard(n *pb.Node) bool {
 	w := c.outage.watches[n.GetId()]
-	return responsive(n) && (w == nil || w.epoch != n.Epoch)
+	return Responds(n) && (w == nil || w.epoch != n.Epoch)
 }
 
 // outlookGrain is the smallest change of the end of a wait that is committed.
@@ -369,7 +369,7 @@ func (c *Controller) recordWait(in Input, n *pb.Node, w *silenceWatch, now wait)
 	switch {
 	case n.Silence.GetCause() != now.cause || moved:
 		w.recorded = now.until
-	case !n.Silence.LeaseOver && (in.Now.After(c.LeaseEnd(in, n.Id)) || mutant.On("services move before the lease ends")):
+	case !n.Silence.LeaseOver && in.Now.After(c.LeaseEnd(in, n.Id)):
 		k = &pb.NodeSilence{Node: n.Id, Epoch: n.Epoch, LeaseOver: n.Silence.Id}
 	default:
 		return nil

@@ -9,7 +9,7 @@ import (
 const (
 	// flapWindow is the time after the return of a carrier in which another loss marks the uplink as flapping.
 	flapWindow = 2 * time.Minute
-	// flapHold is how long a flapping uplink must keep its carrier before it is reported as working. It is well below
+	// flapHold is how long a flapping uplink must keep its carrier before it is reported as working. It is far below
 	// UplinkPatience: after the restart of a switch, a node that saw its port flap recovers before another becomes a target.
 	flapHold = 20 * time.Second
 )

@@ -31,7 +31,7 @@ var opensOwnPaths = map[string][]string{
 		"cluster/agent/internal/meter/meter.go", "resources/filesystem/letgo.go", "resources/filesystem/loop.go:loop",
 		"resources/filesystem/loop.go:attribute", "resources/filesystem/loop.go:open", "resources/share/share.go:checkRunning",
 		"resources/vm/internal/scope/scope.go", "resources/vm/nic.go:openVhost", "resources/vm/process/process.go",
-		"resources/vm/process/standing.go", "resources/vm/process/threads.go", "resources/vm/tap/tap.go",
+		"resources/vm/process/freeze.go", "resources/vm/process/standing.go", "resources/vm/process/threads.go", "resources/vm/tap/tap.go",
 	},
 	"files of the node's packages and configuration": {
 		"cluster/agent/machine_id.go", "cluster/api/node.go", "resources/vm/firmware.go", "resources/vm/firmware/firmware.go",

@@ -54,14 +54,12 @@ func (a *Agent) wakeAfterHold(st *keeperpb.StatusResponse) {
 // resumeGroups lets noded run services and addresses again.
 func (a *Agent) resumeGroups(ctx context.Context, act cluster.ResumeGroups) error {
 	return a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
-		if !mutant.On("groups resume on a stale replica") {
-			if err := a.Barrier(ctx); err != nil {
-				return err
-			}
-			a.Roles.forget()
-			if err := a.starting.wait(ctx, a.waitClosed); err != nil {
-				return err
-			}
+		if err := a.Barrier(ctx); err != nil {
+			return err
+		}
+		a.Roles.forget()
+		if err := a.starting.wait(ctx, a.waitClosed); err != nil {
+			return err
 		}
 		_, err := a.Keeper.ResumeGroups(ctx, connect.NewRequest(&keeperpb.ResumeGroupsRequest{Lapse: act.Lapse}))
 		return err

@@ -212,7 +212,8 @@ func withVM(t *testing.T, storageLeases bool) (p *daemon, file string, vm *exec.
 	t.Helper()
 	p = newDaemon(t)
 	p.r.leader.lease.Store(3000)
-	if p.r.storageLeases = storageLeases; storageLeases {
+	p.r.storageLeases = storageLeases
+	if storageLeases {
 		// Only with its own initiator does a noded without a lease know that the writes of the previous one have ended.
 		p.r.url = strings.Replace(p.r.url, "file://", "iscsi://", 1)
 	}

@@ -109,7 +109,7 @@ func start(t *testing.T, more ...string) *process {
 		_ = p.cmd.Process.Kill()
 		_ = p.cmd.Wait()
 		if h, err := holder.Dial(p.dir + "/run"); err == nil {
-			_ = h.Lease(0) // without a lease, the holder exits
+			_, _ = h.Lease(holder.Lease{}) // without a lease, the holder exits
 			_ = h.Close()
 		}
 		<-read // both processes have closed their end of the pipe

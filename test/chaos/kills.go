@@ -137,7 +137,8 @@ func (r *run) checkKills(ctx context.Context) error {
 			Kind, Subject string
 			AtMS          int64 `json:"at_ms"`
 		}
-		if errs = append(errs, json.Unmarshal([]byte(line), &e)); e.Kind == "node-down" {
+		errs = append(errs, json.Unmarshal([]byte(line), &e))
+		if e.Kind == "node-down" {
 			deaths = append(deaths, nodeLoss{e.Subject, instant(e.AtMS * int64(time.Millisecond))})
 		}
 	}

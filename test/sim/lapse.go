@@ -71,7 +71,12 @@ func (d *noded) followLeases() {
 	}
 	if next > now && (d.due <= now || next < d.due) {
 		d.due = next
-		d.w.e.after(d.n.real(next-now)+time.Microsecond, d.p, d.followLeases)
+		d.w.e.after(d.n.real(next-now)+time.Microsecond, d.p, func() {
+			if d.due == next { // the clock may have slowed down meanwhile
+				d.due = 0
+			}
+			d.followLeases()
+		})
 	}
 }
 
@@ -197,7 +202,8 @@ func (a *attached) keyLost() {
 	d.p.spawn(func() {
 		defer func() { a.readmitting = false }()
 		for pause := d.conf.lease; ; pause = d.conf.lease / 4 {
-			if d.w.e.sleep(d.n.real(pause)); a.shut || a.registerAgain() {
+			d.w.e.sleep(d.n.real(pause))
+			if a.shut || a.registerAgain() {
 				return
 			}
 		}
@@ -223,6 +229,9 @@ func (a *attached) registerAgain() bool {
 
 // revoke ends the leases from the volume that a node, or all nodes if it is 0, has up to an epoch.
 func (a *attached) revoke(node, epoch uint64) error {
+	if mutant.On("forced quorum revokes no lease") && cluster.IncarnationOfEpoch(a.d.conf.epoch) != 0 {
+		return nil
+	}
 	ctx, cancel := a.d.p.withTimeout(context.Background(), time.Minute)
 	defer cancel()
 	wait, err := storagelease.Revoke(ctx, slots{a}, storagelease.Victims{Cluster: a.d.holder().Cluster, Node: node, Epoch: epoch}, a.d.conf.lease)

@@ -13,7 +13,6 @@ import (
 	"quorate/cluster/fence/storagelease"
 	"quorate/csv/volume"
 	"quorate/disk"
-	"quorate/internal/mutant"
 )
 
 // persistentState is the state that noded stores on the node's disk.
@@ -509,7 +508,7 @@ func (d *noded) attach(name string, l *lun, key disk.Key, epoch, revokeBelow uin
 	if err == nil {
 		err = a.g.Admit(ctx, key)
 	}
-	if err == nil && revokeBelow != 0 && !mutant.On("forced quorum revokes no lease") {
+	if err == nil && revokeBelow != 0 {
 		err = a.revoke(0, revokeBelow-1)
 	}
 	if err != nil {
