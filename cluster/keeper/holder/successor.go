@@ -8,11 +8,16 @@ import (
 	"strings"
 )
 
-// Outdated reports whether the holder runs code from a file that was deleted or replaced, as a package manager
-// does with programs and libraries (proc_pid_maps(5)).
+// Outdated reports whether the holder runs another program file than this process, or code from a file that was
+// deleted or replaced, as a package manager does with libraries (proc_pid_maps(5)). An earlier release's would kill held VMs.
 func (c *Client) Outdated() bool {
 	if c.holder.Pid == os.Getpid() { // in tests both are the same process
 		return false
+	}
+	its, err := os.Stat(fmt.Sprintf("/proc/%d/exe", c.holder.Pid))
+	own, ownErr := os.Stat("/proc/self/exe")
+	if err == nil && ownErr == nil && !os.SameFile(its, own) {
+		return true
 	}
 	maps, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", c.holder.Pid))
 	for line := range strings.Lines(string(maps)) {
