@@ -182,6 +182,9 @@ func (c *Controller) Step(in Input) Decisions {
 		if d.Changes = quorum.Next(view); len(d.Changes) == 0 {
 			d.Changes = yieldLeadership(in)
 		}
+		if len(d.Changes) == 0 {
+			d.Changes = c.yieldToNodeWithStorage(in)
+		}
 	}
 	return d
 }

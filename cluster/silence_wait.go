@@ -9,6 +9,7 @@ import (
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/mutant"
+	"quorate/quorum"
 	"quorate/resources"
 )
 
@@ -343,6 +344,34 @@ func (c *Controller) gainsByFence(in Input, n *pb.Node, run bool) bool {
 		})
 		return wanted && len(p.stranded([]*pb.Group{g}, takers)) == 0
 	})
+}
+
+// yieldToNodeWithStorage returns the transfer of the leadership to a node that reaches a volume, if this one reaches none and so cannot
+// tell whether a silent node is dead.
+func (c *Controller) yieldToNodeWithStorage(in Input) []quorum.Change {
+	isUnknown := func(n *pb.Node) bool {
+		w := c.outage.watches[n.Id]
+		return n.Silence != nil && w != nil && w.epoch == n.Epoch && w.isBlind() && w.gain
+	}
+	reachesAVolume := func(node uint64) bool {
+		for _, v := range in.State.Volumes {
+			if hasPath(v.Status[node]) {
+				return true
+			}
+		}
+		return false
+	}
+	if in.Leader != in.Self || silentNode(in.State) == nil || reachesAVolume(in.Self) {
+		return nil
+	}
+	nodes := SortedNodes(in.State)
+	heir := slices.IndexFunc(nodes, func(n *pb.Node) bool {
+		return c.isHeard(n) && in.CaughtUp[n.Id] && slices.Contains(in.Conf.Voters, n.Id) && reachesAVolume(n.Id)
+	})
+	if heir < 0 || !slices.ContainsFunc(nodes, isUnknown) {
+		return nil
+	}
+	return []quorum.Change{{Kind: quorum.Transfer, ID: nodes[heir].Id}}
 }
 
 // isHeard reports whether a node is up, and neither this leader nor an earlier one has found it silent.

@@ -35,7 +35,7 @@ func storageScenarios() []scenario {
 		},
 		{
 			name: "san-path-of-leader", story: "the leader's path to the SAN is cut, and then the VM's node loses power: " +
-				"the leader cannot read heartbeats, and waits; on request the third node fences it, and the VM restarts", nodes: 3,
+				"the third node fences it, and the VM restarts", nodes: 3,
 			play: sanPathOfLeader,
 		},
 		{
@@ -120,20 +120,16 @@ func sanPathOfCoordinator(s *stage.Stage) {
 }
 
 func sanPathOfLeader(s *stage.Stage) {
-	leader := leaderOf(s)
-	others := slices.DeleteFunc(slices.Clone(s.Lab.Nodes()), func(n string) bool { return n == leader })
-	victim, third := others[0], others[1]
-	for _, coordinator := range []string{third, victim} {
-		if now := leaderOf(s); now != leader {
-			s.Fatalf("the leader = %s, want it to stay %s", now, leader)
-		}
+	for _, coordinator := range []int{1, 0} {
+		leader := leaderOf(s) // it passes the leadership on, since it cannot read the victim's heartbeats
+		others := slices.DeleteFunc(slices.Clone(s.Lab.Nodes()), func(n string) bool { return n == leader })
+		victim := others[0]
 		s.Home(victim)
-		makeCoordinator(s, coordinator)
+		makeCoordinator(s, others[coordinator])
 		s.Cut(leader, lab.Storage)
 		awaitAccess(s, leader, "redirected")
 		boots := len(s.Console().Boots)
-		s.AwaitEvent(third, "node-silent", func() { s.Kill(victim) })
-		s.FenceNow(third, victim)
+		s.Kill(victim)
 		s.Eventually("the VM restarted", func() error { return booted(s, boots) })
 		s.Counts()
 		s.Heal(leader, lab.Storage)

@@ -28,6 +28,13 @@ var outageScripts = map[string]func(o *stagedOutage){
 		o.after(30*time.Second, o.owner.powerOff, func() { o.setAllPorts(true, true) })
 		o.after(cluster.ReturnWait+15*time.Second, o.expectTakenOver)
 	},
+	"node dies while the leader has no storage": func(o *stagedOutage) {
+		if leader := o.leader().n; leader != o.owner {
+			o.w.setPorts(leader, true, false)
+		}
+		o.after(6*time.Second, o.owner.powerOff)
+		o.after(15*time.Second, o.expectTakenOver)
+	},
 	"isolation ends in time": func(o *stagedOutage) {
 		o.w.setPorts(o.owner, false, true)
 		o.after(o.w.profile.IsolationWait()-10*time.Second, o.expectRunning, func() { o.setAllPorts(true, true) })
