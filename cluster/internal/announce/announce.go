@@ -93,7 +93,9 @@ func problems(s *pb.State, wall time.Time) []*apipb.ProblemInfo {
 	})
 }
 
-func isAway(n *pb.Node) bool { return n.State != pb.NodeState_NODE_STATE_UP || n.Unmonitored || n.Silence != nil }
+func isAway(n *pb.Node) bool {
+	return n.State != pb.NodeState_NODE_STATE_UP || n.Unmonitored || n.Silence != nil
+}
 
 func anyNode(s *pb.State, is func(*pb.Node) bool) bool {
 	return slices.ContainsFunc(cluster.SortedNodes(s), is)
