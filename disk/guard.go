@@ -199,7 +199,9 @@ type waiverKey struct{}
 
 // WaivePermit returns a context in which a Guard ignores GuardOptions.Permit. It still verifies the key. It is for the writes with which a
 // node obtains a permit, and which harm nobody if they come from a fenced node.
-func WaivePermit(ctx context.Context) context.Context { return context.WithValue(ctx, waiverKey{}, true) }
+func WaivePermit(ctx context.Context) context.Context {
+	return context.WithValue(ctx, waiverKey{}, true)
+}
 
 // PermitWaived reports whether a context comes from WaivePermit.
 func PermitWaived(ctx context.Context) bool { return ctx.Value(waiverKey{}) != nil }

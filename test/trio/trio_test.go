@@ -248,14 +248,14 @@ func machineOutlivesClusterd(t *testing.T, c *Cluster, machine string) {
 }
 
 // machineFailsOver fails the VM's node and brings it back. The VM must start on another node and stay there.
-// If the lost node is still running, noded must kill the VM first: Cluster checks that no two nodes with a
-// lease run it at once.
+// If the lost node is still running, it holds the VM, and kills it when it is back: Cluster checks that no two
+// nodes with a lease run it at once.
 func machineFailsOver(t *testing.T, c *Cluster, machine string, lose func(*Node)) {
 	lost := runningNode(t, c, machine)
 	lose(lost)
 	c.Until(machine+" runs on another node, and the cluster says so", func() bool {
-		now := c.Running(machine)
-		return len(now) == 1 && now[0] != lost && slices.ContainsFunc(c.Status(now[0]).Groups, func(g *apipb.GroupInfo) bool {
+		now := slices.DeleteFunc(c.Running(machine), func(n *Node) bool { return n == lost })
+		return len(now) == 1 && slices.ContainsFunc(c.Status(now[0]).Groups, func(g *apipb.GroupInfo) bool {
 			return g.Name == machine && g.Owner == now[0].Name && g.State == "online"
 		})
 	})
