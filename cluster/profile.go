@@ -79,7 +79,8 @@ func (p Profile) Validate() error {
 		bad("challenge window %v must be four witness heartbeats of %v at least", p.Challenge, p.WitnessBeat)
 	}
 	if p.Lease < p.Election+2*p.LeaseBeat {
-		bad("lease %v must outlast an election of %v and two renewals of %v: else every election stops services", p.Lease, p.Election, p.LeaseBeat)
+		bad("lease %v must outlast an election of %v and two renewals of %v: else every election stops services",
+			p.Lease, p.Election, p.LeaseBeat)
 	}
 	if p.Dead < p.Election {
 		bad("a node must be silent for an election timeout %v at least, not %v, before it is dead", p.Election, p.Dead)

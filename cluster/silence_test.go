@@ -54,7 +54,7 @@ func TestEachNodeHasItsOwnLeaseSlot(t *testing.T) {
 	d, last := newDatabase(s), s.Nodes[storagelease.Slots+1]
 	d.assignLeaseSlots()
 	if s.Nodes[storagelease.Slots].LeaseSlot != storagelease.Slots || last.LeaseSlot != 0 {
-		t.Fatalf("the last two nodes have the slots %d and %d, want the last slot and none", s.Nodes[storagelease.Slots].LeaseSlot, last.LeaseSlot)
+		t.Fatalf("the last two nodes have the slots %d and %d, want the last and none", s.Nodes[storagelease.Slots].LeaseSlot, last.LeaseSlot)
 	}
 	delete(s.Nodes, 7)
 	d.assignLeaseSlots()

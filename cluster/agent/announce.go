@@ -53,7 +53,8 @@ func runningVMs(s *pb.State, node uint64) (names []string) {
 }
 
 func runsOn(g *pb.Group, node uint64) bool {
-	return g.GetType() == cluster.TypeVM && g.Owner == node && !g.Migration.GetBegun() && g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE
+	return g.GetType() == cluster.TypeVM && g.Owner == node && !g.Migration.GetBegun() &&
+		g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE
 }
 
 // announce makes the switches learn that a VM is on this node.

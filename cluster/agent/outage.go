@@ -127,7 +127,9 @@ func (a *Agent) survey(nodes []cluster.SurveyedNode) cluster.Survey {
 	s := cluster.Survey{Began: a.now(), Nodes: nodes, Heartbeats: map[uint64]cluster.Heartbeat{}}
 	request := &keeperpb.SurveyRequest{}
 	for _, n := range nodes {
-		request.Nodes = append(request.Nodes, &keeperpb.SilentNode{Node: n.Node, NodeEpoch: n.Epoch, LeaseSlot: n.Slot, AskShutdown: n.AskShutdown})
+		request.Nodes = append(request.Nodes, &keeperpb.SilentNode{
+			Node: n.Node, NodeEpoch: n.Epoch, LeaseSlot: n.Slot, AskShutdown: n.AskShutdown,
+		})
 	}
 	ctx, cancel := a.withTimeout(a.Ctx, KeeperTimeout)
 	defer cancel()

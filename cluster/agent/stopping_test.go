@@ -123,7 +123,7 @@ func TestPowerOffInterruptsShutdown(t *testing.T) {
 	}
 }
 
-// leased is a fake noded with a valid or a lost lease.
+// leased is a fake noded that has a lease, or else was fenced.
 type leased struct {
 	keeperpbconnect.KeeperServiceClient
 	epoch uint64
@@ -131,10 +131,14 @@ type leased struct {
 }
 
 func (k leased) Status(context.Context, *connect.Request[keeperpb.StatusRequest]) (*connect.Response[keeperpb.StatusResponse], error) {
-	return connect.NewResponse(&keeperpb.StatusResponse{NodeEpoch: k.epoch, Lease: &keeperpb.LeaseStatus{Valid: k.valid}}), nil
+	st := &keeperpb.StatusResponse{NodeEpoch: k.epoch, State: "fenced", Lease: &keeperpb.LeaseStatus{Valid: k.valid}}
+	if k.valid {
+		st.State = keeperActive
+	}
+	return connect.NewResponse(st), nil
 }
 
-// TestVMKilledByNodedIsNotAGuestShutdown checks that an exit after a lost lease is not reported as a guest
+// TestVMKilledByNodedIsNotAGuestShutdown checks that an exit after a fence is not reported as a guest
 // shutdown, even if one was requested.
 func TestVMKilledByNodedIsNotAGuestShutdown(t *testing.T) {
 	for noded, want := range map[leased]pb.Ending{

@@ -45,7 +45,9 @@ type gate struct {
 const exclusiveWeight = math.MaxInt64
 
 func newGate(guard *disk.Guard, latched func(error)) *gate {
-	return &gate{Guard: guard, latched: latched, closed: make(chan struct{}), path: client.NewPath(), inside: semaphore.NewWeighted(exclusiveWeight)}
+	return &gate{
+		Guard: guard, latched: latched, closed: make(chan struct{}), path: client.NewPath(), inside: semaphore.NewWeighted(exclusiveWeight),
+	}
 }
 
 // enter lets an I/O pass while the gate is open.

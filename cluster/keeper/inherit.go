@@ -122,8 +122,8 @@ func (k *Keeper) inherit(ctx context.Context, conf *config) bool {
 	return false
 }
 
-// takeOver adopts the volumes and disks of the previous noded. A volume that cannot be opened while the lease lasts becomes pending. It fails
-// if the VMs must not continue.
+// takeOver adopts the volumes and disks of the previous noded. A volume that cannot be opened while the lease lasts becomes pending.
+// It fails if the VMs must not continue.
 func (k *Keeper) takeOver(ctx context.Context, conf *config, names []string, lease holder.Lease) error {
 	if conf == nil || conf.NodeEpoch <= conf.FencedEpoch || lease.Until == 0 {
 		return errEpochOver

@@ -214,7 +214,7 @@ func TestForgottenKeyIsNoFence(t *testing.T) {
 	wait.For(t, "the VMs are killed", func() bool { return r.kills.Load() > 0 })
 }
 
-// TestForcedQuorumRevokesEarlierLeases checks that a node which the new incarnation does not know loses its lease before the volume is used.
+// TestForcedQuorumRevokesEarlierLeases checks that a node which the new incarnation does not know loses its lease at the attach.
 func TestForcedQuorumRevokesEarlierLeases(t *testing.T) {
 	r := newOutageRig(t, true)
 	r.lapse(r.b)

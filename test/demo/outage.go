@@ -43,7 +43,7 @@ func (d *demo) outage(ctx context.Context) error {
 	if err := d.changeCables(ctx, "heal", d.lab.Heal); err != nil {
 		return err
 	}
-	if err := d.ticks(ctx, second, 100, failoverLimit); err != nil {
+	if err := d.ticks(ctx, second, failoverLimit); err != nil {
 		return err
 	}
 	if err := d.checkContinues(before); err != nil {

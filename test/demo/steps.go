@@ -133,7 +133,7 @@ func (d *demo) provide(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := d.ticks(ctx, first, 100, bootLimit); err != nil {
+	if err := d.ticks(ctx, first, bootLimit); err != nil {
 		return err
 	}
 	c, err := d.consoles.on(first)
@@ -144,13 +144,13 @@ func (d *demo) provide(ctx context.Context) error {
 	return err
 }
 
-// ticks waits until the VM has acknowledged the given number of further writes on a node.
-func (d *demo) ticks(ctx context.Context, node string, more uint64, limit time.Duration) error {
+// ticks waits until the VM has acknowledged 100 further writes on a node.
+func (d *demo) ticks(ctx context.Context, node string, limit time.Duration) error {
 	before, err := d.consoles.all()
 	if err != nil {
 		return err
 	}
-	want := before.Last() + more
+	want := before.Last() + 100
 	what := fmt.Sprintf("the VM on %s has acknowledged write %d", node, want)
 	return until(ctx, limit, what, func(context.Context) (string, error) {
 		c, err := d.consoles.on(node)
@@ -176,7 +176,7 @@ func (d *demo) move(ctx context.Context) (moved, error) {
 	if found == nil {
 		return moved{}, fmt.Errorf("live-migrate did not report that %s migrated from %s to %s", machine, first, second)
 	}
-	if err := d.ticks(ctx, second, 100, tickLimit); err != nil {
+	if err := d.ticks(ctx, second, tickLimit); err != nil {
 		return moved{}, err
 	}
 	here, err := d.consoles.on(first)
@@ -230,7 +230,7 @@ func (d *demo) cut(ctx context.Context) (failover, error) {
 	if err != nil {
 		return failover{}, err
 	}
-	if err := d.ticks(ctx, first, 100, bootLimit); err != nil {
+	if err := d.ticks(ctx, first, bootLimit); err != nil {
 		return failover{}, err
 	}
 	if err := d.fromAfar(ctx, "status"); err != nil {

@@ -234,7 +234,8 @@ func (a *attached) revoke(node, epoch uint64) error {
 	}
 	ctx, cancel := a.d.p.withTimeout(context.Background(), time.Minute)
 	defer cancel()
-	wait, err := storagelease.Revoke(ctx, slots{a}, storagelease.Victims{Cluster: a.d.holder().Cluster, Node: node, Epoch: epoch}, a.d.conf.lease)
+	victims := storagelease.Victims{Cluster: a.d.holder().Cluster, Node: node, Epoch: epoch}
+	wait, err := storagelease.Revoke(ctx, slots{a}, victims, a.d.conf.lease)
 	if wait > 0 {
 		a.d.w.tell(a.d.n.name, "waits for a revoked lease from %s", a.name)
 		a.d.w.e.sleep(a.d.n.real(wait))
@@ -300,7 +301,9 @@ func (d *noded) survey(nodes []*keeperpb.SilentNode) (read bool, heartbeats []*k
 		d.w.e.sleep(pause)
 	}
 	for i, s := range newest {
-		heartbeats = append(heartbeats, &keeperpb.Heartbeat{Node: nodes[i].Node, Counter: s.Counter, Holding: s.Facts.Holding, Empty: s.Facts.Empty})
+		heartbeats = append(heartbeats, &keeperpb.Heartbeat{
+			Node: nodes[i].Node, Counter: s.Counter, Holding: s.Facts.Holding, Empty: s.Facts.Empty,
+		})
 	}
 	return read, heartbeats
 }

@@ -44,6 +44,7 @@ var notNeeds = map[string][]string{
 	},
 	"about a VM that does not exist yet, and checked by its import": {"EstateSource.networks", "EstateChoice.volume", "EstateNetwork.network"},
 	"an earlier choice, only compared with the current one":         {"EstateImport.stored_networks"},
+	"a fence skips a volume that was removed":                       {"Fence.directories"},
 	"a path, an address or a text": {
 		"Group.imported_from", "EstateNetwork.from",
 		"Volume.directory", "BackupTarget.directory", "FillSource.directory", "Mail.to", "Mail.from", "NodeAddress.network",
@@ -51,7 +52,7 @@ var notNeeds = map[string][]string{
 	},
 	"a node's report, or a record of the past": {
 		"Bridges.networks", "NodeFacts.unreached_disks", "SanPath.lun", "SanPath.portal", "Proof.disk", "ProofStamp.disk", "SavedBy.networks",
-		"NetworkChange.portals", "Baseline.volumes", "Baseline.unreached_disks",
+		"NetworkChange.portals", "Baseline.volumes", "Baseline.unreached_disks", "Migration.lost_network",
 	},
 	"it ends with the object": {
 		"Fence.disks", "Drain.away_volumes", "Returning.volumes", "Leftover.volume", "BackupJob.target", "BackupAttempt.target",

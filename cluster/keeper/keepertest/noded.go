@@ -25,9 +25,9 @@ const (
 )
 
 // Noded is a fake noded that needs no root privileges. It keeps the node's epoch in memory, requests the
-// lease from the real nodes, and reports a hold when the lease ends, since its volumes give no lease. It mounts nothing, so its volumes must be
-// directories that already exist at the volume's path on all nodes. Requests for LUNs and addresses fail as
-// unimplemented.
+// lease from the real nodes, and reports a hold when the lease ends, since its volumes give no lease.
+// It mounts nothing, so its volumes must be directories that already exist at the volume's path on all nodes.
+// Requests for LUNs and addresses fail as unimplemented.
 type Noded struct {
 	keeperpbconnect.UnimplementedKeeperServiceHandler
 	// Listen is the host:port that it reports for other nodes.
