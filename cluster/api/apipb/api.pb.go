@@ -45412,7 +45412,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\bnetworks\x18\x849 \x03(\tB\n" +
 	"\xa8\xb6\x18\x80\b\xb0\xb6\x18\xe8\aR\bnetworks\x12\"\n" +
 	"\fall_networks\x18\x859 \x01(\bR\vallNetworks\x12\x1c\n" +
-	"\toutage_ms\x18\x869 \x01(\x03R\boutageMs\"\xe1\x02\n" +
+	"\toutage_ms\x18\x869 \x01(\x03R\boutageMs\"\xe7\x02\n" +
 	"\fPlanResponse\x12.\n" +
 	"\x05items\x18\x01 \x03(\v2\x18.quorate.api.v1.PlanItemR\x05items\x12\x16\n" +
 	"\x06quorum\x18\x02 \x01(\tR\x06quorum\x124\n" +
@@ -45421,7 +45421,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x13coded_failover_wait\x18\xa18 \x01(\v2\x10.quorate.MessageR\x11codedFailoverWait\x12\x15\n" +
 	"\x05notes\x18\x849 \x03(\tR\x05notes\x122\n" +
 	"\vcoded_notes\x18\x859 \x03(\v2\x10.quorate.MessageR\n" +
-	"codedNotes:\x1fҵ\x18\x1bitems quorum failover_wait?\"\xc5\x01\n" +
+	"codedNotes:%ҵ\x18!items quorum failover_wait? notes\"\xc5\x01\n" +
 	"\bPlanItem\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
