@@ -14,8 +14,8 @@ import (
 	"quorate/internal/rpcerr"
 )
 
-// A lapse is a period without a lease from the leader. The node's services and addresses stop when it begins. The VMs keep running as long as
-// every volume gives a lease, and are held otherwise: they are frozen, and their requests wait at the gates.
+// A lapse is a period without a lease from the leader. The node's services and addresses stop when it begins. The VMs keep running as
+// long as every volume gives a lease, and are held otherwise: they are frozen, and their requests wait at the gates.
 
 // lapse is the latest lapse in an epoch. Times are on Options.Clock.
 type lapse struct {

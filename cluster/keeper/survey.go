@@ -20,7 +20,9 @@ import (
 // stragglerWait is how long a survey waits for the other volumes after the first has responded.
 const stragglerWait = 100 * time.Millisecond
 
-func (s service) Survey(ctx context.Context, r *connect.Request[keeperpb.SurveyRequest]) (*connect.Response[keeperpb.SurveyResponse], error) {
+func (s service) Survey(
+	ctx context.Context, r *connect.Request[keeperpb.SurveyRequest],
+) (*connect.Response[keeperpb.SurveyResponse], error) {
 	res := s.k.survey(ctx, r.Msg.Nodes)
 	s.k.mu.Lock()
 	defer s.k.mu.Unlock()
