@@ -72,13 +72,13 @@ func (c *forceCheck) forced(n *node, before, applied uint64, state consensus.Sta
 // twoClusters reports whether two nodes with leases from different incarnations may legitimately both be
 // active. Forcing quorum cannot prevent this: a surviving old majority that has not heard of the new
 // incarnation is still a cluster on the same volumes. A node that has promised to follow the new incarnation
-// is not excused.
+// is not excused, nor is one in a script, which leaves no old majority.
 func (w *world) twoClusters(a *node, inA uint64, b *node, inB uint64) bool {
 	if inA > inB {
 		a = b
 		inA, inB = inB, inA
 	}
-	if inA == inB || a.promised >= inB {
+	if inA == inB || a.promised >= inB || w.opt.script != nil {
 		return false
 	}
 	w.done.TwoClusters++

@@ -52,6 +52,7 @@ func (d *noded) followLeases() {
 	}
 	if now >= d.until && !d.lapse.lasts() {
 		d.w.tell(d.n.name, "has no lease from the leader")
+		d.n.checkLapseForNetworks()
 		d.lapse, d.groupsStopped = lapse{began: d.until}, true
 		d.n.endRoles()
 		clear(d.n.ownMounts)

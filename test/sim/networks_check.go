@@ -61,3 +61,12 @@ func (c *networksCheck) left(s *pb.State) string {
 	}
 	return ""
 }
+
+// checkLapseForNetworks fails if a node has lost the leader's lease, and so its services, only because another is trying other networks.
+func (n *node) checkLapseForNetworks() {
+	for _, other := range n.w.nodes {
+		if other != n && other.networks.undisturbed && n.w.faults.calmed {
+			n.w.fail("networks", "%s loses the leader's lease because %s is trying other networks", n.name, other.name)
+		}
+	}
+}
