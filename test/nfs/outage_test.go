@@ -114,7 +114,7 @@ func (n *vmNode) expectSameProcess(t *testing.T) (check func()) {
 // dropPacketsTo makes the node drop its packets to an address, until the returned function is called.
 func (n *vmNode) dropPacketsTo(t *testing.T, address string) (undo func()) {
 	t.Helper()
-	route := &netlink.Route{Dst: &net.IPNet{IP: net.ParseIP(address).To4(), Mask: net.CIDRMask(32, 32)}, Type: unix.RTN_BLACKHOLE}
+	route := &netlink.Route{Dst: &net.IPNet{IP: net.ParseIP(address).To4(), Mask: net.CIDRMask(32, 32)}, Type: unix.RTN_UNREACHABLE}
 	must(t, n.inside(func() error { return netlink.RouteAdd(route) }))
 	return func() { must(t, n.inside(func() error { return netlink.RouteDel(route) })) }
 }
