@@ -108,6 +108,8 @@ type Keeper struct {
 	// frozenAt is since when the VMs may be frozen, or 0. frozen are their names.
 	frozenAt time.Duration
 	frozen   []string
+	// lastFrozen is when the VMs were last found without a lease.
+	lastFrozen time.Duration
 	// thawDue is true if the holder or the previous noded may have frozen the VMs.
 	thawDue bool
 	// groupsStopped is true from a lapse until ResumeGroups. stoppingGroups counts the calls of stopGroups in progress.

@@ -87,8 +87,7 @@ func (k *Keeper) followLeases(ctx context.Context) time.Duration {
 	case now >= run:
 		return refreezeEvery
 	case frozen:
-		k.thaw(ctx)
-		return time.Nanosecond
+		return k.thaw(ctx)
 	case now < leader:
 		return leader - now
 	}
@@ -103,6 +102,7 @@ func (k *Keeper) freeze(since time.Duration) {
 	if k.state != active {
 		return
 	}
+	k.lastFrozen = k.o.Clock()
 	if k.frozenAt == 0 {
 		k.frozenAt = max(since, 1)
 		k.log.Warn("no lease from the leader or from all volumes: the VMs are held", zap.Strings("machines", machines),
@@ -113,19 +113,25 @@ func (k *Keeper) freeze(since time.Duration) {
 	k.frozen = slices.Compact(k.frozen)
 }
 
-// thaw lets held VMs continue. A lease proves that this cluster has not fenced the node. But one whose quorum was forced without the leader
-// may have, so the volumes are asked first, as far as they respond at once.
-func (k *Keeper) thaw(ctx context.Context) {
+// storageReturnLimit is how long held VMs wait for a volume to respond after the leader's lease is back. The sessions to the storage
+// recover more slowly than a lease. Afterwards the node has lost its paths like any other, and its I/O can be redirected.
+const storageReturnLimit = 15 * time.Second
+
+// thaw lets held VMs continue, and returns when to call followLeases again. A lease proves that this cluster has not fenced the node. But
+// one whose quorum was forced without the leader may have, so the volumes are asked first.
+func (k *Keeper) thaw(ctx context.Context) time.Duration {
 	epoch := k.ownEpoch()
-	if why := k.fencedOnAVolume(ctx); why != nil {
+	why := k.fencedOnAVolume(ctx)
+	if why != nil && !errors.Is(why, errNoVolumeResponds) {
 		k.loseEpoch(epoch, why.Error())
-		return
+		return time.Nanosecond
 	}
 	k.mu.Lock()
 	now := k.o.Clock()
-	if k.state != active || now >= k.runUntilLocked() {
+	awaitsStorage := why != nil && len(k.frozen) > 0 && now-k.lastFrozen < storageReturnLimit
+	if k.state != active || now >= k.runUntilLocked() || awaitsStorage {
 		k.mu.Unlock()
-		return
+		return refreezeEvery
 	}
 	held := now - k.frozenAt
 	if len(k.frozen) > 0 && k.lapse.began != 0 {
@@ -141,6 +147,7 @@ func (k *Keeper) thaw(ctx context.Context) {
 	if len(machines) > 0 {
 		k.log.Info("the VMs continue", zap.Strings("machines", machines), zap.Duration("held", held))
 	}
+	return time.Nanosecond
 }
 
 // beginLapse stops the groups, unless the lapse has begun already or the lease is valid again.

@@ -148,6 +148,24 @@ func TestVMsRunByALeaseFromTheStorage(t *testing.T) {
 	r.wantNoKill()
 }
 
+// TestHeldVMsWaitForAVolumeToRespond gives a node the lease of an old majority, while the volume that shows its fence is still out of reach.
+func TestHeldVMsWaitForAVolumeToRespond(t *testing.T) {
+	r := newOutageRig(t, true)
+	r.cutSAN(true)
+	r.lapse(r.b)
+	wait.For(t, "the VMs are frozen", r.b.isFrozen.Load)
+	r.revoke("Volume1")
+	r.leader.set(r.leader.silent, r.b.id, false)
+	var held int64
+	wait.For(t, "the lease", func() bool { s := r.b.fetchStatus(); held = s.Lapse.HeldMs; return s.Lease.GetValid() })
+	wait.For(t, "another second of the hold, or its end", func() bool { s := r.b.fetchStatus(); return s.Lapse.HeldMs > held+1000 || !s.Holding })
+	if !r.b.isFrozen.Load() {
+		t.Fatal("the VMs continue, although no volume has responded")
+	}
+	r.cutSAN(false)
+	wait.For(t, "the VMs are killed", func() bool { return r.kills.Load() > 0 })
+}
+
 // TestRevocationEndsTheLease checks that no VM runs when the revocation has returned, and that the node kills its VMs without the leader.
 func TestRevocationEndsTheLease(t *testing.T) {
 	r := newOutageRig(t, true)

@@ -198,7 +198,11 @@ func (k *Keeper) unleasedVolumesLocked(now time.Duration) []string {
 	return names
 }
 
-// fencedOnAVolume returns an error if a volume shows that this node was fenced. It waits for a quarter of a lease at most.
+// errNoVolumeResponds means that it is not known whether the node was fenced.
+var errNoVolumeResponds = errors.New("no volume responds")
+
+// fencedOnAVolume returns an error if a volume shows that this node was fenced, or errNoVolumeResponds. It waits for a quarter of a lease
+// at most.
 func (k *Keeper) fencedOnAVolume(ctx context.Context) error {
 	leases, conf := k.storageLeases()
 	if conf == nil {
@@ -207,26 +211,41 @@ func (k *Keeper) fencedOnAVolume(ctx context.Context) error {
 	// The commands are not cancelled at that limit, because a timeout would count as a lost path.
 	ctx, cancel := context.WithTimeout(ctx, probeLimit)
 	time.AfterFunc(probeLimit, cancel)
-	return eachOf(leases, func(l *storageLease) error {
-		switch {
-		case int64(k.o.Clock()) < l.until.Load(): // the ticket was there a moment ago
-		case conf.LeaseSlot != 0:
-			var revoked atomic.Bool
-			runWithTimeout(conf.lease()/4, func() {
-				s, _ := storagelease.Read(ctx, l.others, conf.LeaseSlot, conf.holder())
-				revoked.Store(s.Revoked)
-			})
-			if revoked.Load() {
-				return fmt.Errorf("volume %q: %w", l.volume, storagelease.ErrRevoked)
-			}
-		case l.gate != nil:
-			runWithTimeout(conf.lease()/4, func() { _ = l.gate.Check(ctx) })
-			if err := l.gate.Fenced(); err != nil {
+	var responded atomic.Bool
+	fenced := eachOf(leases, func(l *storageLease) error {
+		result := make(chan error, 1)
+		go func() { result <- k.checkFence(ctx, l, conf) }()
+		select {
+		case err := <-result:
+			if errors.Is(err, storagelease.ErrRevoked) || l.gate != nil && conf.LeaseSlot == 0 && l.gate.Fenced() != nil {
 				return fmt.Errorf("volume %q: %w", l.volume, err)
 			}
+			responded.CompareAndSwap(false, err == nil)
+		case <-time.After(conf.lease() / 4):
 		}
 		return nil
 	})
+	if fenced == nil && len(leases) > 0 && !responded.Load() {
+		return errNoVolumeResponds
+	}
+	return fenced
+}
+
+// checkFence returns nil if a volume has responded, and shows no fence of this node.
+func (k *Keeper) checkFence(ctx context.Context, l *storageLease, conf *config) error {
+	switch {
+	case int64(k.o.Clock()) < l.until.Load(): // the ticket was there a moment ago
+		return nil
+	case conf.LeaseSlot != 0:
+		s, err := storagelease.Read(ctx, l.others, conf.LeaseSlot, conf.holder())
+		if s.Revoked {
+			return storagelease.ErrRevoked
+		}
+		return err
+	case l.gate != nil:
+		return errors.Join(l.gate.Check(ctx), l.gate.Fenced())
+	}
+	return nil // without a slot, a directory volume has nothing to show
 }
 
 // keyLost handles a key that is no longer on a volume's LUN. A fence revokes the ticket before it removes the key. If the ticket is still
