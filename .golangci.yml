@@ -47,9 +47,9 @@ linters:
         - (io.Closer).Close
         - (net.Conn).Close
         - (net.Listener).Close
-        - (quorate/disk.Device).Close
-        - (quorate/disk.LUN).Close
-        - (*quorate/disk/iscsi.session).Close
+        - (quorate/host/disk.Device).Close
+        - (quorate/host/disk.LUN).Close
+        - (*quorate/host/disk/iscsi.session).Close
         - (*net.conn).Close
         - (*debug/elf.File).Close
         - (*github.com/vishvananda/netns.NsHandle).Close
@@ -80,7 +80,7 @@ linters:
   exclusions:
     rules:
       # These fixtures are files of other programs, with their own line breaks.
-      - path: resources/vm/appliance/appliance_test\.go
+      - path: resources/vm/foreign/appliance_test\.go
         linters: [lll]
       - path: _test\.go
         linters: [errcheck, unparam, revive]

@@ -11,18 +11,18 @@ VERSION ?= $(RELEASE)$(shell git describe --exact-match --match 'v$(RELEASE)' --
 	TZ=UTC git show -s --abbrev=8 --date=format-local:%Y%m%d%H%M%S --format=-%cd.g%h 2>/dev/null)
 LDFLAGS := -X quorate/cluster.Version=$(VERSION) -X main.version=$(VERSION)
 # Packages whose tests start a lab. They run one at a time and not beside others, because a lab can fail from load alone.
-# The lab of test/trio is three nodes in one process. Only these packages and cluster/keeper, whose leases last 0.6 s, are retried.
+# The lab of test/trio is three nodes in one process. Only these packages and node/noded, whose leases last 0.6 s, are retried.
 LAB     := ./test/e2e ./test/scenarios ./test/chaos ./test/lab ./test/trio
-RETRY   := -retry '^quorate/(test/(e2e|scenarios|chaos|lab|trio)|cluster/keeper)$$'
+RETRY   := -retry '^quorate/(test/(e2e|scenarios|chaos|lab|trio)|node/noded)$$'
 # Packages whose tests compute for long and do not depend on time. They use the CPU time that the labs leave idle.
 COMPUTING := ./test/sim ./test ./test/installed ./cluster ./csv ./csv/volume ./resources ./quorum ./migration
 # The other packages that take longest. They start first, so that the short ones fill the gaps.
-LONGEST := ./resources/vm ./migration/agent ./cluster/console ./cluster/keeper ./cluster/node ./disk/iscsi
+LONGEST := ./resources/vm ./migration/agent ./node/web ./node/noded ./node/clusterd ./host/disk/iscsi
 # Packages whose tests need root or QEMU throughout, or mostly wait for real time. `make quick` leaves them out.
-NOT_QUICK := ^quorate/(test/|cluster/(checkpoint|console|keeper|node)$$|csv/mount|disk/iscsi|migration/agent|protection/(capture|store)$$|resources/(vm|service)$$)
+NOT_QUICK := ^quorate/(test/|node/(agent/checkpoint|web|noded|clusterd)$$|csv/mount|host/disk/iscsi|migration/agent|protection/(capture|store)$$|resources/(vm|service)$$)
 # The packages that build QEMU's command line or send commands to it.
-WITH_QEMU := ./resources/vm/... ./internal/qmp ./internal/qemucaps ./internal/qga ./protection/capture ./migration/agent ./cluster/checkpoint \
-	./cluster/internal/fill ./cluster/survey ./cluster/agent
+WITH_QEMU := ./resources/vm/... ./host/qemu/qmp ./host/qemu/qemucaps ./host/qemu/qga ./protection/capture ./migration/agent ./node/agent/checkpoint \
+	./node/agent/fill ./node/agent/survey ./node/agent
 # The number of fresh simulator seeds, and the first one. Each commit has its own seeds, so a failure can be reproduced.
 SIM_FRESH ?= 3
 SIM_FROM  ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null || date +%s)
@@ -39,9 +39,9 @@ CONCURRENT = $(addprefix ./,$(sort $(dir $(shell git grep -lE '^\s*go [a-z]|\.Go
 WITH_SERVERS = $(addprefix ./,$(sort $(dir $(shell git grep -lE '^func Test\w+WithServer\b' -- '*_test.go'))))
 RACE_FLAGS ?= -short
 # The packages that take longest under the race detector, mostly in other programs or in the kernel. CI has no time for them.
-SLOW_RACE := ./cluster/checkpoint/ ./cluster/console/ ./cluster/keeper/ ./cmd/% ./csv/mount/ ./disk/% ./migration/% ./protection/% ./resources/%
+SLOW_RACE := ./node/agent/checkpoint/ ./node/web/ ./node/noded/ ./cmd/% ./csv/mount/ ./host/disk/% ./migration/% ./protection/% ./resources/%
 
-# The oldest supported release of Node.js, as in cluster/console/web/package.json. Debian's package is older, so it is not installed.
+# The oldest supported release of Node.js, as in node/web/tools/package.json. Debian's package is older, so it is not installed.
 NODE_MAJOR := 26
 
 .DEFAULT_GOAL := help
@@ -67,19 +67,19 @@ node-deps:
 .PHONY: test-deps
 test-deps: node-deps
 	@.ci/packages --tests
-	@cd cluster/console/web && npm ci --ignore-scripts --loglevel=error >/dev/null
-	@cluster/console/web/libraries --required
+	@cd node/web/tools && npm ci --ignore-scripts --loglevel=error >/dev/null
+	@node/web/tools/libraries --required
 
 .PHONY: build
 build: deps ## build the programs into bin/
 	@mkdir -p $(BIN)
-	@cluster/console/web/libraries
+	@node/web/tools/libraries
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/...
 
 .PHONY: package
 package: node-deps deps ## build the .deb, the .rpm, and the archives with clusterctl for Windows and macOS, in bin/
 	@.ci/packages zip
-	@cluster/console/web/libraries --required
+	@node/web/tools/libraries --required
 	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/build '$(VERSION)' '$(abspath $(BIN))'
 	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/clients '$(VERSION)' '$(abspath $(BIN))'
 
@@ -94,7 +94,7 @@ iso: iso-deps ## build the installer's ISO image and the update file, in bin/; K
 
 .PHONY: install
 install: node-deps deps ## build and install what the packages contain, in DESTDIR and PREFIX=/usr/local; the settings go to /etc/quorate
-	@cluster/console/web/libraries --required
+	@node/web/tools/libraries --required
 	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/install '$(abspath $(BIN))' '$(DESTDIR)' '$(PREFIX)'
 
 .PHONY: sources
@@ -178,11 +178,11 @@ lint: test-deps ## format, lint with the checks of go vet, types of scripts, gen
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not formatted:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	@$(MAKE) --no-print-directory fresh
 	GOGC=300 $(GO) run $(LINT) run ./...
-	cd cluster/console/web && npm run --silent check
+	cd node/web/tools && npm run --silent check
 
 .PHONY: accessible
 accessible: test-deps ## the accessibility of the console's pages, in a browser
-	QUORATE_ALL=1 $(TEST) -timeout=30m ./cluster/console -run=TestPagesAreAccessible
+	QUORATE_ALL=1 $(TEST) -timeout=30m ./node/web -run=TestPagesAreAccessible
 
 .PHONY: sim
 sim: deps ## simulate clusters: the fixed seeds, or SEED=n with its event log
@@ -191,10 +191,10 @@ sim: deps ## simulate clusters: the fixed seeds, or SEED=n with its event log
 .PHONY: sim-mutants
 sim-mutants: deps ## inject one bug at a time into the product: the simulator must detect each
 	$(VERBOSE_TEST) -tags=mutants ./test/sim -run=TestMutantsAreCaught -timeout=60m
-	$(VERBOSE_TEST) -tags=mutants ./cluster/api -run=TestMutantsAreCaught
+	$(VERBOSE_TEST) -tags=mutants ./node/api -run=TestMutantsAreCaught
 
 # The decision logic is pure, and is covered by its own tests and by the simulator's fixed seeds.
-PURE  := ./cluster ./cluster/fence/storagelease ./quorum ./migration ./csv ./csv/volume ./resources
+PURE  := ./cluster ./node/noded/lease/storagelease ./quorum ./migration ./csv ./csv/volume ./resources
 empty :=
 space := $(empty) $(empty)
 comma := ,
@@ -223,16 +223,16 @@ bench: lab-deps build ## benchmarks against the alternatives
 	$(GO) build -o $(BIN)/ ./test/bench/consensus
 	$(BIN)/consensus
 	GOGC=400 $(GO) test -run '^$$' -bench Commit -benchtime 2s ./cluster/consensus
-	$(GO) test -run '^$$' -bench . -benchtime 20x ./cluster/internal/history ./cluster/internal/vmcounters
-	$(GO) test -run '^$$' -bench Pages -benchtime 20x ./cluster/console
-	$(GO) test -run '^$$' -bench . -benchtime 3x ./cluster/internal/vmimport ./resources/vm/qemuimg
+	$(GO) test -run '^$$' -bench . -benchtime 20x ./node/observe/history ./node/observe/vmcounters
+	$(GO) test -run '^$$' -bench Pages -benchtime 20x ./node/web
+	$(GO) test -run '^$$' -bench . -benchtime 3x ./node/imports/vmimport ./resources/vm/qemuimg
 	$(GO) run ./test/bench/planner
 	$(GO) run ./test/bench/backup
 	$(GO) build -o $(BIN)/bench-restore ./test/bench/restore
 	$(BIN)/bench-restore
-	$(GO) test -run '^$$' -bench GuestReads ./cluster/internal/fill
+	$(GO) test -run '^$$' -bench GuestReads ./node/agent/fill
 	$(GO) test -run '^$$' -bench Balance ./cluster
-	$(GO) test -run '^$$' -bench Search -benchtime 3x -timeout 30m -v ./cluster/internal/record
+	$(GO) test -run '^$$' -bench Search -benchtime 3x -timeout 30m -v ./node/observe/record
 
 .PHONY: bench-failover
 bench-failover: lab-deps build ## time from power cut to VM start, compared with Pacemaker; CUTS=n of each, 15 minutes for 50; VMS=50 for a full node
@@ -253,7 +253,7 @@ test-smb: lab-deps ## backups on a Samba share that hangs, fills up and changes 
 test-chores: test-deps ## an owner's chores in Chromium, against real servers, whose packages are installed and may start them; RUN=name
 	@.ci/packages fence-agents ipmitool nut-server openipmi openssl pebble samba samba-ad-dc samba-ad-provision
 	QUORATE_CHORES=1 test/real-provider $(VERBOSE_TEST) -p=1 -timeout=30m -run='^TestChore$(RUN)' \
-	  ./cluster/node ./test/trio ./test/smb
+	  ./node/clusterd ./test/trio ./test/smb
 
 .PHONY: test-package
 test-package: lab-deps ## the package from a clone, in a new Debian: a cluster, a volume, a running VM
@@ -301,7 +301,7 @@ test-newer-qemu: lab-deps build ## the tests of VMs with the QEMU of Debian 13's
 
 .PHONY: test-real-provider
 test-real-provider: deps ## signing in through Glewlwyd of Debian 13, a provider of OpenID Connect; needs root: 1 minute
-	test/real-provider $(VERBOSE_TEST) ./cluster/node -run=TestRealProvider
+	test/real-provider $(VERBOSE_TEST) ./node/clusterd -run=TestRealProvider
 
 .PHONY: test-nvme
 test-nvme: lab-deps ## fences, lost paths, validate and create on Linux's own target for NVMe over TCP, in a QEMU VM: 8 minutes
@@ -310,8 +310,8 @@ test-nvme: lab-deps ## fences, lost paths, validate and create on Linux's own ta
 # The tests that use an iSCSI target, run against LIO, which is stricter than tgt.
 .PHONY: test-lio
 test-lio: lab-deps ## the gate, fences, validation, witness and volumes on Linux's own iSCSI target, in a QEMU VM: 8 minutes
-	QUORATE_LIO=1 $(VERBOSE_TEST) -p=1 -timeout=20m ./disk/iscsi ./disk/san
-	QUORATE_LIO=1 $(VERBOSE_TEST) -p=1 -timeout=20m -run='^(TestTarget|TestWokenHostOnTgt|TestLIO)$$' ./quorum/witness ./cluster/validate ./cluster/keeper ./test/lab
+	QUORATE_LIO=1 $(VERBOSE_TEST) -p=1 -timeout=20m ./host/disk/iscsi ./host/disk/san
+	QUORATE_LIO=1 $(VERBOSE_TEST) -p=1 -timeout=20m -run='^(TestTarget|TestWokenHostOnTgt|TestLIO)$$' ./quorum/witness ./node/member/validate ./node/noded ./test/lab
 
 .PHONY: soak-load
 soak-load: lab-deps build ## ten minutes with every CPU busy: no node may be declared dead
@@ -332,7 +332,7 @@ soak-power: lab-deps ## a volume's coordinator, a node, or all lose power betwee
 
 .PHONY: soak-fences
 soak-fences: lab-deps ## fence a node with 64 writes in flight: live, killed, stopped, the target restarted, on two paths, RUNS=100 of each
-	QUORATE_FENCE_RUNS=$(or $(RUNS),100) $(VERBOSE_TEST) -timeout=60m ./disk/iscsi -run=TestLateWrites
+	QUORATE_FENCE_RUNS=$(or $(RUNS),100) $(VERBOSE_TEST) -timeout=60m ./host/disk/iscsi -run=TestLateWrites
 
 .PHONY: lab
 lab: lab-deps build ## start a lab cluster on this host and leave it running

@@ -102,4 +102,4 @@ tool (
 )
 
 // npm puts packages here that have Go files too.
-ignore ./cluster/console/web/node_modules
+ignore ./node/web/tools/node_modules

@@ -10,9 +10,9 @@ import (
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
+	"quorate/internal/input/quantity"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
-	"quorate/internal/quantity"
 	"quorate/protection/schedule"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/host/network/netplan"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
-	"quorate/internal/netplan"
 	"quorate/resources"
 )
 

@@ -7,10 +7,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/host/network/netplan"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/mutant"
-	"quorate/internal/netplan"
 	"quorate/quorum"
 )
 

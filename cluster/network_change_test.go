@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/netplan"
+	"quorate/host/network/netplan"
 )
 
 func startNetworkChange(t *testing.T) *pb.Command {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/internal/evidence"
+	"quorate/cluster/rules/evidence"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"

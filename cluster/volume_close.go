@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/internal/depend"
+	"quorate/cluster/rules/depend"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"

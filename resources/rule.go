@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"quorate/internal/catalog"
-	"quorate/internal/quantity"
+	"quorate/internal/input/quantity"
 )
 
 // Measure is a measurement that a rule uses.

@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"quorate/internal/catalog"
+	"quorate/internal/input/quantity"
 	"quorate/internal/message"
-	"quorate/internal/quantity"
 )
 
 // Type describes a resource type for the database, the API and clusterctl. clusterd and its adapter define

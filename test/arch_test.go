@@ -46,62 +46,91 @@ func packages(t *testing.T) []pkg {
 
 const module = "quorate/"
 
-// pure maps the packages with decision logic to their allowed imports outside the standard library.
-var pure = map[string][]string{
-	"quorum":     nil,
-	"resources":  {"quorate/internal/quantity"},
-	"migration":  {"quorate/internal/shell"},
-	"csv":        nil,
-	"csv/volume": {"quorate/csv", "quorate/disk"},
-
-	"cluster/fence/storagelease": {"quorate/cluster/fence", "quorate/disk"},
-
-	"cluster": {
-		"quorate/quorum", "quorate/resources", "quorate/migration", "quorate/csv", "quorate/disk", "quorate/cluster/clusterpb",
-		"quorate/internal/shell", "quorate/internal/quantity", "quorate/protection/schedule", "google.golang.org/protobuf/",
-		"quorate/internal/message/messagepb", "quorate/cluster/internal/notes", "quorate/cluster/internal/depend",
-		"quorate/cluster/internal/evidence", "quorate/internal/netplan", "quorate/cluster/internal/imageplan",
-		"quorate/cluster/internal/estatestate",
-	},
-	"internal/netplan": {
-		"quorate/internal/netplan/netplanpb", "quorate/internal/quantity", "google.golang.org/protobuf/", "golang.org/x/text/unicode/norm",
-	},
-	"cluster/internal/netproof": {"quorate/cluster", "quorate/cluster/clusterpb", "quorate/internal/netplan", "google.golang.org/protobuf/"},
-
-	"protection":          nil,
-	"protection/schedule": {"quorate/internal/quantity", "golang.org/x/text/unicode/norm"},
-
-	"cluster/notify": {
-		"quorate/cluster", "quorate/disk", "quorate/cluster/clusterpb", "quorate/internal/message/messagepb", "google.golang.org/protobuf/",
-	},
-
-	"resources/vm/appliance": {"quorate/internal/edited", "quorate/internal/charset"},
-
-	"internal/quantity": {"golang.org/x/text/unicode/norm", "quorate/internal/sizetext"},
-	"internal/sizetext": nil,
-	"internal/shell":    nil,
-	"internal/message":  {"quorate/internal/shell", "quorate/internal/sizetext"},
-	"internal/catalog":  nil,
-
-	"cluster/internal/depend":   {"quorate/cluster/clusterpb", "quorate/resources"},
-	"cluster/internal/evidence": {"quorate/cluster/clusterpb"},
-	"cluster/internal/promise": {
-		"quorate/cluster", "quorate/cluster/clusterpb", "quorate/cluster/internal/evidence", "quorate/cluster/internal/ups",
-		"quorate/cluster/internal/imageplan",
-	},
-	"cluster/internal/estatestate": {"quorate/cluster/clusterpb"},
-	"cluster/internal/imageplan":   {"quorate/cluster/clusterpb"},
-	"cluster/internal/imageproof": {
-		"quorate/cluster", "quorate/cluster/clusterpb", "quorate/cluster/keeper/keeperpb", "quorate/disk", "quorate/internal/quantity",
-	},
-	"cluster/internal/ups":      {"quorate/cluster/clusterpb"},
-	"cluster/internal/series":   {"quorate/cluster/clusterpb"},
-	"cluster/internal/slowness": {"quorate/cluster/internal/series"},
-	"cluster/internal/notes":    {"quorate/cluster/clusterpb", "quorate/internal/message/messagepb"},
+// folders is the import rule: a package imports only its own folder and later ones.
+var folders = []string{
+	"test", "packaging", "contrib", "cmd",
+	"node/clusterd", "node/api", "node/web",
+	"node/vms", "node/sites", "node/backups", "node/imports", "node/servers", "node/storage", "node/users", "node/observe",
+	"node/provision", "node/member", "node/agent", "node/claim", "node/link", "node/options", "node/localdb", "node/noded",
+	"ui", "docs", "cluster", "resources", "migration", "protection", "csv", "quorum", "host", "internal",
 }
 
-// forAllPure are the packages that every pure package may import. mutant is a no-op except in the simulator.
-var forAllPure = []string{module + "internal/mutant", module + "internal/message", module + "internal/catalog"}
+// subjects are the folders that do not import each other.
+var subjects = []string{"resources", "migration", "protection", "csv", "quorum"}
+
+func isWithin(path, folder string) bool { return strings.HasPrefix(path+"/", folder+"/") }
+
+// folderOf returns the folder of a package in the module, or "" if it is in none.
+func folderOf(path string) string {
+	if path == "cmd/clusterlab" {
+		return "test"
+	}
+	if i := slices.IndexFunc(folders, func(folder string) bool { return isWithin(path, folder) }); i >= 0 {
+		return folders[i]
+	}
+	return ""
+}
+
+// importFault returns why one package of the module must not import another, or "".
+func importFault(from, to string) string {
+	own, other := folderOf(from), folderOf(to)
+	switch {
+	case own == other || own == "test":
+		return ""
+	case slices.Index(folders, other) < slices.Index(folders, own):
+		return "its folder comes earlier"
+	case other == "node/noded" && from != "cmd/noded" && !isWithin(to, "node/noded/keeperpb"):
+		return "the daemons share only keeperpb"
+	case from == "resources/vm/qemuimg" && other == "protection": // it has the only NBD server
+		return ""
+	case slices.Contains(subjects, own) && slices.Contains(subjects, other):
+		return "the subjects do not know each other"
+	}
+	return ""
+}
+
+func TestImportsGoDownwards(t *testing.T) {
+	for _, p := range packages(t) {
+		from := strings.TrimPrefix(p.ImportPath, module)
+		if folderOf(from) == "" || strings.Contains(from+"/", "/internal/") {
+			t.Errorf("%s is in none of the folders, or in a nested internal one", from)
+		}
+		for _, imp := range p.Imports {
+			to, isOurs := strings.CutPrefix(imp, module)
+			if why := importFault(from, to); isOurs && why != "" {
+				t.Errorf("%s imports %s, but %s", from, to, why)
+			}
+		}
+	}
+}
+
+func TestImportRuleRefuses(t *testing.T) {
+	for from, to := range map[string]string{
+		"ui/cli": "node/api", "node/agent": "node/noded/lease", "csv/client": "quorum", "host/disk": "test/kit/wait",
+	} {
+		if importFault(from, to) == "" {
+			t.Errorf("%s may import %s", from, to)
+		}
+	}
+}
+
+// pure lists the packages with decision logic, beside those in cluster/rules.
+var pure = []string{
+	"cluster", "quorum", "resources", "resources/vm/foreign", "migration", "protection", "protection/schedule", "csv", "csv/volume",
+	"host/network/netplan", "node/agent/imageproof", "node/noded/lease/storagelease",
+	"internal/catalog", "internal/message", "internal/shell", "internal/input/quantity",
+}
+
+func isPure(importPath string) bool {
+	path := strings.TrimPrefix(importPath, module)
+	return slices.Contains(pure, path) || isWithin(path, "cluster/rules")
+}
+
+// forPure are the other packages that a pure one may import, for their types and calculations. mutant is a no-op except in the simulator.
+var forPure = []string{
+	module + "host/disk", module + "node/noded/lease", module + "internal/input/edited", module + "internal/input/charset",
+	module + "internal/mutant", "golang.org/x/text/unicode/norm",
+}
 
 // impure lists the standard packages that give access to I/O, randomness or concurrency.
 var impure = []string{
@@ -110,8 +139,7 @@ var impure = []string{
 
 func TestDecisionLogicIsPure(t *testing.T) {
 	for _, p := range packages(t) {
-		may, ok := pure[strings.TrimPrefix(p.ImportPath, module)]
-		if !ok {
+		if !isPure(p.ImportPath) {
 			continue
 		}
 		for _, imp := range p.Imports {
@@ -123,14 +151,10 @@ func TestDecisionLogicIsPure(t *testing.T) {
 					t.Errorf("%s imports %s, but decision logic must be pure", p.ImportPath, imp)
 				}
 			}
-			if strings.Contains(imp, ".") || strings.HasPrefix(imp, module) {
-				allowed := slices.Contains(forAllPure, imp)
-				for _, prefix := range may {
-					allowed = allowed || imp == prefix || strings.HasSuffix(prefix, "/") && strings.HasPrefix(imp, prefix)
-				}
-				if !allowed {
-					t.Errorf("%s imports %s, which is not among its allowed imports", p.ImportPath, imp)
-				}
+			isStandard := !strings.Contains(imp, ".") && !strings.HasPrefix(imp, module)
+			isGenerated := strings.HasSuffix(imp, "pb") || strings.HasPrefix(imp, "google.golang.org/protobuf/")
+			if !isStandard && !isGenerated && !isPure(imp) && !slices.Contains(forPure, imp) {
+				t.Errorf("%s imports %s, which is not pure", p.ImportPath, imp)
 			}
 		}
 	}
@@ -172,7 +196,7 @@ func TestNoClockInPurePackages(t *testing.T) {
 		"AfterFunc": true,
 	}
 	for _, p := range packages(t) {
-		if _, ok := pure[strings.TrimPrefix(p.ImportPath, module)]; !ok {
+		if !isPure(p.ImportPath) {
 			continue
 		}
 		for _, name := range p.GoFiles {
@@ -196,128 +220,14 @@ func TestNoClockInPurePackages(t *testing.T) {
 	}
 }
 
-// layers lists clusterd's packages from the lowest to the highest. Each may import adapters and the layers
-// before it. noded's package is independent of them.
-var layers = []string{
-	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/sitelink",
-	"cluster/listen", "cluster/internal/witnessdir", "cluster/internal/record", "cluster/internal/history",
-	"cluster/internal/claim", "cluster/internal/relay", "cluster/backupjob", "cluster/checkpoint", "cluster/internal/sourcemount",
-	"cluster/internal/fill",
-	"cluster/agent", "cluster/answer",
-	"cluster/internal/tagview", "cluster/internal/announce",
-	"cluster/notifier", "cluster/member", "cluster/internal/networks",
-	"cluster/internal/signin", "cluster/internal/quota", "cluster/internal/submission",
-	"cluster/internal/provisioner", "cluster/internal/vmimport", "cluster/internal/relocate", "cluster/internal/checker",
-	"cluster/internal/rehearsal",
-	"cluster/internal/estate", "cluster/internal/upkeep", "cluster/internal/appliance", "cluster/internal/consolecert",
-	"cluster/internal/sampler", "cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys",
-	"cluster/seed", "cluster/api", "cluster/node",
-}
-
-// layerOf returns the path of a package in the module. The console's internal packages belong to its layer.
-func layerOf(importPath string) string {
-	rel := strings.TrimPrefix(importPath, module)
-	if strings.HasPrefix(rel, "cluster/console/internal/") {
-		return "cluster/console"
-	}
-	return rel
-}
-
 // TestConsoleToolkitKnowsNoPage checks the direction of imports within the console.
 func TestConsoleToolkitKnowsNoPage(t *testing.T) {
-	const pages = module + "cluster/console/internal/pages/"
+	const console = module + "ui/console/"
+	toolkit := []string{console + "kit", console + "i18n", console + "vmstart"}
 	for _, p := range packages(t) {
-		if !strings.HasPrefix(p.ImportPath, module+"cluster/console/") || strings.HasPrefix(p.ImportPath, pages) {
-			continue
-		}
 		for _, imp := range p.Imports {
-			if strings.HasPrefix(imp, pages) {
-				t.Errorf("%s imports %s; only the console and other pages may", p.ImportPath, imp)
-			}
-		}
-	}
-}
-
-func TestClusterdLayersAreInOrder(t *testing.T) {
-	for _, p := range packages(t) {
-		rel := layerOf(p.ImportPath)
-		at := slices.Index(layers, rel)
-		for _, imp := range p.Imports {
-			below := slices.Index(layers, strings.TrimPrefix(imp, module))
-			if at >= 0 && below >= at {
-				t.Errorf("%s imports %s, which is a higher layer", rel, imp)
-			}
-			if at < 0 && below >= 0 && !strings.HasPrefix(rel, "cmd/clusterd") && !strings.HasPrefix(rel, "test") {
-				t.Errorf("%s imports %s, which is internal to clusterd", rel, imp)
-			}
-		}
-	}
-}
-
-// tools are packages of internal that any other may import.
-var tools = []string{
-	"internal/tempdir", "internal/trash", "internal/qmp", "internal/mutant", "internal/bounded", "internal/socket", "internal/procfs",
-	"internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit",
-	"internal/secret", "internal/limit", "internal/qga", "internal/netbridge", "internal/qemucaps", "internal/child",
-	"internal/knowndir", "internal/sparse", "internal/treecopy", "internal/vhd",
-	"internal/chain", "internal/charset", "internal/vmwords", "internal/vmsetting", "internal/sshdir", "internal/qemudisk",
-	"internal/hold", "internal/mounttable", "internal/qcow2header", "internal/rpcerr", "internal/beneath",
-	"internal/apiheader", "internal/proxy",
-}
-
-// TestAdaptersKnowNoOtherAdapter checks that an adapter imports only its parent, disk and its subpackages,
-// generated code and the shared tools.
-func TestAdaptersKnowNoOtherAdapter(t *testing.T) {
-	everyones := func(rel, imp string) bool {
-		return imp == "disk" || strings.HasPrefix(imp, "disk/") || slices.Contains(tools, imp) || slices.Contains(forAllPure, module+imp) ||
-			strings.HasSuffix(imp, "pb") ||
-			strings.HasSuffix(imp, "connect") || strings.HasPrefix(imp, rel+"/")
-	}
-	for _, p := range packages(t) {
-		rel := strings.TrimPrefix(p.ImportPath, module)
-		top, _, below := strings.Cut(rel, "/")
-		if !below || rel == "cluster/keeper" || slices.Contains(layers, layerOf(p.ImportPath)) || top == "cmd" || top == "test" ||
-			top == "internal" || top == "packaging" || pure[rel] != nil {
-			continue
-		}
-		for _, imp := range p.Imports {
-			imp, ours := strings.CutPrefix(imp, module)
-			if !ours || everyones(rel, imp) {
-				continue
-			}
-			parent := filepath.Dir(rel)
-			if imp == parent || strings.HasPrefix(parent+"/", imp+"/") {
-				continue
-			}
-			if _, isPure := pure[imp]; isPure && strings.HasPrefix(rel, "cluster/") {
-				continue // cluster combines the pure packages, and so may its subpackages
-			}
-			if parent == "resources/vm" && imp == "resources/vm/qemuimg" {
-				continue // the only way to run qemu-img on what a guest may have written
-			}
-			if rel == "resources/vm/qemuimg" && (imp == "protection" || imp == "protection/export") {
-				continue // the only NBD server, for the disks that qemu-nbd cannot read
-			}
-			if top == "csv" && imp == "csv/volume" {
-				continue // the format, which is pure
-			}
-			if top == "protection" && imp == "protection/store/qcow2" {
-				continue // the format, which opens no file
-			}
-			t.Errorf("%s imports %s; an adapter may import only its parent, disk and shared utilities", rel, imp)
-		}
-	}
-}
-
-func TestProductKnowsNothingOfTheLab(t *testing.T) {
-	for _, p := range packages(t) {
-		rel := strings.TrimPrefix(p.ImportPath, module)
-		if strings.HasPrefix(rel, "test") || strings.HasPrefix(rel, "internal/testkit/") || rel == "cmd/clusterlab" {
-			continue
-		}
-		for _, imp := range p.Imports {
-			if strings.HasPrefix(imp, module+"test") || strings.HasPrefix(imp, module+"internal/testkit/") {
-				t.Errorf("product package %s imports test package %s", rel, imp)
+			if slices.Contains(toolkit, p.ImportPath) && strings.HasPrefix(imp, console) && !slices.Contains(toolkit, imp) {
+				t.Errorf("%s imports %s; only node/web and other pages may", p.ImportPath, imp)
 			}
 		}
 	}
@@ -351,14 +261,14 @@ func TestEveryPackageHasOneDoc(t *testing.T) {
 var handlerParameter = regexp.MustCompile(`(?m)^func [^{]*\w \*connect\.(Request|ServerStream|ClientStream|BidiStream)\[`)
 
 func TestMemberHasNoHandlers(t *testing.T) {
-	for dir, want := range map[string]bool{"../cluster/api": true, "../cluster/member": false} {
+	for dir, want := range map[string]bool{"../node/api": true, "../node/member": false} {
 		files, _ := filepath.Glob(dir + "/*.go")
 		found := slices.DeleteFunc(files, func(file string) bool {
 			source, err := os.ReadFile(file)
 			return err == nil && !handlerParameter.Match(source) || strings.HasSuffix(file, "_test.go") || filepath.Base(file) == "deprecated.go"
 		})
 		if (len(found) > 0) != want {
-			t.Errorf("%s has RPC handlers in %v; they belong in cluster/api, and only there", dir, found)
+			t.Errorf("%s has RPC handlers in %v; they belong in node/api, and only there", dir, found)
 		}
 	}
 }
@@ -368,8 +278,11 @@ var handlerCall = regexp.MustCompile(`\bh\.(\w+\.)?[A-Z]\w*\(\w+,\s+connect\.New
 
 // A handler that calls another one bypasses the interceptors, and hides that the two share an operation.
 func TestNoHandlerCallsAnother(t *testing.T) {
-	for _, dir := range []string{"api", "protect", "site"} {
-		files, _ := filepath.Glob("../cluster/" + dir + "/*.go")
+	for _, dir := range []string{"api", "backups", "sites"} {
+		files, _ := filepath.Glob("../node/" + dir + "/*.go")
+		if len(files) == 0 {
+			t.Errorf("node/%s has no files", dir)
+		}
 		for _, file := range files {
 			source, err := os.ReadFile(file)
 			if err != nil {

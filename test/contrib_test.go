@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.yaml.in/yaml/v4"
 
-	"quorate/cluster/member"
-	"quorate/cluster/metrics"
+	"quorate/node/member"
+	"quorate/node/observe/metrics"
 )
 
 // promtool is the checker of Prometheus. Its package is unpacked and not installed, since that would

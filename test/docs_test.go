@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"quorate/cluster/notify"
+	"quorate/cluster/rules/notify"
 	"quorate/internal/catalog"
 )
 

@@ -14,8 +14,8 @@ import (
 
 // handlesUserPaths lists the packages, with those below them, in which root handles paths that users can shape.
 var handlesUserPaths = []string{
-	"cluster/agent", "cluster/api", "cluster/checkpoint", "cluster/internal/fill", "cluster/member", "cluster/internal/provisioner",
-	"cluster/internal/vmimport", "csv/directory", "protection/capture",
+	"node/agent", "node/api", "node/agent/checkpoint", "node/agent/fill", "node/member", "node/provision/provisioner",
+	"node/imports/vmimport", "csv/directory", "protection/capture",
 	"resources/filesystem", "resources/media", "resources/share", "resources/vm",
 }
 
@@ -28,18 +28,18 @@ var followsLinks = []string{
 // opensOwnPaths lists the files and functions that may call those, by the reason why no user can shape their paths.
 var opensOwnPaths = map[string][]string{
 	"files of the kernel": {
-		"cluster/agent/internal/meter/meter.go", "resources/filesystem/letgo.go", "resources/filesystem/loop.go:loop",
+		"node/agent/meter/meter.go", "resources/filesystem/letgo.go", "resources/filesystem/loop.go:loop",
 		"resources/filesystem/loop.go:attribute", "resources/filesystem/loop.go:open", "resources/share/share.go:checkRunning",
-		"resources/vm/internal/scope/scope.go", "resources/vm/nic.go:openVhost", "resources/vm/process/process.go",
+		"resources/vm/scope/scope.go", "resources/vm/nic.go:openVhost", "resources/vm/process/process.go",
 		"resources/vm/process/freeze.go", "resources/vm/process/standing.go", "resources/vm/process/threads.go", "resources/vm/tap/tap.go",
 	},
 	"files of the node's packages and configuration": {
-		"cluster/agent/machine_id.go", "cluster/api/node.go", "resources/vm/firmware.go", "resources/vm/firmware/firmware.go",
+		"node/agent/machine_id.go", "node/api/node.go", "resources/vm/firmware.go", "resources/vm/firmware/firmware.go",
 		"resources/vm/variables.go:templateFor",
 	},
-	"the daemon's own state": {"cluster/agent/update.go", "cluster/api/creating.go", "cluster/internal/fill/worker.go"},
+	"the daemon's own state": {"node/agent/update.go", "node/api/creating.go", "node/agent/fill/worker.go"},
 	"the run directory of a VM, which is sealed before the guest runs": {
-		"cluster/api/vm.go:tail", "resources/vm/args.go:args", "resources/vm/logfile/logfile.go", "resources/vm/own.go",
+		"node/api/vm.go:tail", "resources/vm/args.go:args", "resources/vm/logfile/logfile.go", "resources/vm/own.go",
 		"resources/vm/paths.go", "resources/vm/process.go", "resources/vm/restore.go:withQEMUMessage", "resources/vm/source.go",
 		"resources/vm/spawn.go", "resources/vm/start.go:replaceRunFile", "resources/vm/start.go:loadRecord", "resources/vm/tpm.go",
 	},
@@ -49,7 +49,7 @@ var opensOwnPaths = map[string][]string{
 	},
 }
 
-// TestUserPathsAreOpenedByDescriptor checks that root opens the paths of users only through internal/beneath, or by the
+// TestUserPathsAreOpenedByDescriptor checks that root opens the paths of users only through host/files/beneath, or by the
 // descriptor of a file that was checked.
 func TestUserPathsAreOpenedByDescriptor(t *testing.T) {
 	unused := map[string]bool{}
@@ -71,7 +71,7 @@ func TestUserPathsAreOpenedByDescriptor(t *testing.T) {
 					place = file
 				}
 				if _, allowed := unused[place]; !allowed {
-					t.Errorf("%s calls %s: use internal/beneath, or add it to opensOwnPaths if no user can shape the path", place, call.text)
+					t.Errorf("%s calls %s: use host/files/beneath, or add it to opensOwnPaths if no user can shape the path", place, call.text)
 				}
 				unused[place] = false
 			}

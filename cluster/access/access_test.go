@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	_ "quorate/cluster/api/apipb"
-	_ "quorate/cluster/keeper/keeperpb"
+	_ "quorate/node/noded/keeperpb"
 )
 
 // TestEveryRPCSaysWhoMayCallIt checks that every RPC has an access rule, without which it would be denied to

@@ -8,8 +8,8 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
+	"quorate/host/system/zone"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
@@ -26,7 +26,7 @@ func BackupTarget(t *pb.BackupTarget) *apipb.BackupTargetInfo {
 
 // BackupSchedule describes a schedule, including the time of its next backups.
 func BackupSchedule(b *pb.BackupSchedule, now time.Time) *apipb.BackupScheduleInfo {
-	plan := cluster.PlanAt(b, backupjob.Zone, now)
+	plan := cluster.PlanAt(b, zone.Named, now)
 	_, _, next := plan.Around(now)
 	if verdict, _ := plan.Judge(now, time.UnixMilli(b.SlotMs)); verdict == schedule.Due {
 		next.From = now
@@ -45,7 +45,7 @@ func BackupSchedule(b *pb.BackupSchedule, now time.Time) *apipb.BackupScheduleIn
 
 // BackupStandings returns the backup status of each VM.
 func BackupStandings(s *pb.State, now time.Time) (out []*apipb.BackupStanding) {
-	overdue := cluster.Overdue(s, now, backupjob.Zone)
+	overdue := cluster.Overdue(s, now, zone.Named)
 	schedules, targets := slices.Sorted(maps.Keys(s.BackupSchedules)), slices.Sorted(maps.Keys(s.BackupTargets))
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
 		g := s.Groups[name]

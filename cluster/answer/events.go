@@ -8,7 +8,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/notify"
+	"quorate/cluster/rules/notify"
 	"quorate/internal/message"
 )
 

@@ -8,10 +8,10 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/keeper/keeperpb"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
+	"quorate/node/noded/keeperpb"
 )
 
 // The states of nodes and VMs during an outage.

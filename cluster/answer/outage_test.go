@@ -9,7 +9,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/keeper/keeperpb"
+	"quorate/node/noded/keeperpb"
 	"quorate/quorum"
 )
 

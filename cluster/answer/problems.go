@@ -8,7 +8,7 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/internal/evidence"
+	"quorate/cluster/rules/evidence"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"

@@ -9,8 +9,8 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/internal/evidence"
-	"quorate/cluster/internal/promise"
+	"quorate/cluster/rules/evidence"
+	"quorate/cluster/rules/promise"
 	"quorate/internal/catalog"
 	"quorate/internal/message/messagepb"
 )

@@ -7,7 +7,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/disk"
+	"quorate/host/disk"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 )

@@ -12,7 +12,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/internal/promise"
+	"quorate/cluster/rules/promise"
 	"quorate/internal/catalog"
 	"quorate/resources"
 )

@@ -9,8 +9,8 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
+	"quorate/internal/input/quantity"
 	"quorate/internal/message/messagepb"
-	"quorate/internal/quantity"
 )
 
 // VirtualNetworks describes all virtual networks, sorted by name.

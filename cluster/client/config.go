@@ -16,9 +16,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"quorate/cluster/trust/chain"
 	"quorate/internal/bounded"
-	"quorate/internal/chain"
-	"quorate/internal/edited"
+	"quorate/internal/input/edited"
 )
 
 // Config is an access file: the cluster's addresses, its CA certificate, and the administrator's credentials.

@@ -21,9 +21,9 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
+	"quorate/cluster/trust/chain"
+	"quorate/host/files/durable"
 	"quorate/internal/bounded"
-	"quorate/internal/chain"
-	"quorate/internal/durable"
 	"quorate/resources"
 )
 

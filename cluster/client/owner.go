@@ -8,7 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/apiheader"
+	"quorate/internal/rpcerr"
 )
 
 // ConfirmOwner gives an owner's password and a code of the second factor. For an hour, the calls of this client then have the rights of
@@ -32,7 +32,7 @@ type confirming struct {
 func (c *confirming) RoundTrip(r *http.Request) (*http.Response, error) {
 	if token := c.token.Load(); token != nil {
 		r = r.Clone(r.Context()) // a RoundTripper must not change the request
-		r.Header.Set(apiheader.Confirmation, *token)
+		r.Header.Set(rpcerr.ConfirmationHeader, *token)
 	}
 	return c.RoundTripper.RoundTrip(r)
 }

@@ -14,8 +14,8 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
+	"quorate/host/files/durable"
 	"quorate/internal/bounded"
-	"quorate/internal/durable"
 )
 
 // Expires returns when the certificate of a configuration expires.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 )
 
 // slow blocks calls until it is released, responds to other requests immediately, and records the protocol of

@@ -14,9 +14,9 @@ import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	descriptorpb "google.golang.org/protobuf/types/descriptorpb"
+	netplanpb "quorate/host/network/netplan/netplanpb"
 	_ "quorate/internal/fieldpb"
 	messagepb "quorate/internal/message/messagepb"
-	netplanpb "quorate/internal/netplan/netplanpb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -30,7 +30,7 @@ const (
 )
 
 // Operation is a kind of action that takes time or changes a VM's files. Each operation has a row in
-// cluster/operation_table.go.
+// cluster/task_operation_table.go.
 type Operation int32
 
 const (
@@ -8712,7 +8712,7 @@ func (x *NodeFindings) GetWitnessLeaseSeconds() uint32 {
 // HardwareFinding is a part of a server that needs attention, or a check of its parts that has no result.
 type HardwareFinding struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // a kind of internal/hardware or of cluster/internal/evidence
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // a kind of host/hardware or of cluster/rules/evidence
 	Part          string                 `protobuf:"bytes,2,opt,name=part,proto3" json:"part,omitempty"`
 	Detail        string                 `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
 	Severe        bool                   `protobuf:"varint,4,opt,name=severe,proto3" json:"severe,omitempty"` // the part has failed
@@ -31518,7 +31518,7 @@ func (x *Ups) GetSwitchOff() bool {
 type UpsCheck struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`   // a state of cluster/internal/ups; empty if there is a fault
+	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`   // a state of cluster/rules/ups; empty if there is a fault
 	Alarms        []string               `protobuf:"bytes,3,rep,name=alarms,proto3" json:"alarms,omitempty"` // status symbols of RFC 9271
 	Fault         string                 `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`   // why the UPS cannot be read
 	unknownFields protoimpl.UnknownFields
@@ -31941,7 +31941,7 @@ var File_cluster_clusterpb_cluster_proto protoreflect.FileDescriptor
 
 const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\x1a\x1cinternal/fieldpb/field.proto\x1a(internal/message/messagepb/message.proto\x1a%internal/netplan/netplanpb/plan.proto\"\xd1'\n" +
+	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\x1a\x1cinternal/fieldpb/field.proto\x1a(internal/message/messagepb/message.proto\x1a)host/network/netplan/netplanpb/plan.proto\"\xd1'\n" +
 	"\x05State\x125\n" +
 	"\acluster\x18\x01 \x01(\v2\x1b.quorate.cluster.v1.ClusterR\acluster\x12:\n" +
 	"\x05nodes\x18\x02 \x03(\v2$.quorate.cluster.v1.State.NodesEntryR\x05nodes\x122\n" +

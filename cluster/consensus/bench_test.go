@@ -17,9 +17,9 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
-	"quorate/disk/file"
-	"quorate/disk/journal"
-	"quorate/internal/testkit/wait"
+	"quorate/host/disk/file"
+	"quorate/host/disk/journal"
+	"quorate/test/kit/wait"
 )
 
 // last is a state machine that only counts commands.

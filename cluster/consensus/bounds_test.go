@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"quorate/disk"
-	"quorate/disk/journal"
+	"quorate/host/disk"
+	"quorate/host/disk/journal"
 )
 
 // leading returns voter 1 of three as the leader of term 2, and a function that returns its messages. Voter 2

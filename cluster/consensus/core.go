@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
-	"quorate/disk/journal"
+	"quorate/host/disk/journal"
 	"quorate/internal/mutant"
 )
 

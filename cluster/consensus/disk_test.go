@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // TestLeaderWhoseDiskFailsStepsDown checks that a leader with a failed disk stops without acknowledging, and

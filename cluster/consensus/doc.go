@@ -5,7 +5,7 @@
 // election timeouts. Replica adds a loop and a clock. Transport carries messages between nodes over every
 // network that they share. The witness is an ordinary Core with its log on a LUN.
 //
-// It is called by cluster/node. It does not interpret commands (Machine does), and does not decide which
+// It is called by node/clusterd. It does not interpret commands (Machine does), and does not decide which
 // nodes are dead.
 //
 // Caveats: persist, send, apply, advance, in that order. A failed write stops the voter, because the state of

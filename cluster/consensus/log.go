@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/consensus/consensuspb"
-	"quorate/disk"
-	"quorate/disk/journal"
+	"quorate/host/disk"
+	"quorate/host/disk/journal"
 	"quorate/internal/mutant"
 )
 

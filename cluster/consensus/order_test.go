@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // noted is a device that records each flush.

@@ -15,8 +15,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"quorate/disk"
-	"quorate/disk/journal"
+	"quorate/host/disk"
+	"quorate/host/disk/journal"
 )
 
 // list is a machine that remembers the ids it applied.

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/consensus/consensuspb"
-	"quorate/disk/journal"
+	"quorate/host/disk/journal"
 )
 
 // An encrypted log has a random key, which each compaction replaces. The snapshot at its beginning has that key once for each

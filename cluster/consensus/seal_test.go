@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/consensus/consensuspb"
-	"quorate/disk"
-	"quorate/disk/journal"
+	"quorate/host/disk"
+	"quorate/host/disk/journal"
 )
 
 // soleVoter is a voter whose log is encrypted for the readers that the test sets.

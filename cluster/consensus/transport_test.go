@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/consensus/consensuspb"
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 )
 
 type received struct {

@@ -1,7 +1,7 @@
 // Package membership implements gossip between nodes (hashicorp/memberlist). It tracks which nodes are
 // reachable, over all cluster networks at once, encrypted with the cluster's key.
 //
-// It is called by cluster/node, which reports its view next to raft's. It makes no decisions: gossip takes
+// It is called by node/clusterd, which reports its view next to raft's. It makes no decisions: gossip takes
 // five seconds or more to detect a failure, and can miss a fast restart. It is a second opinion that
 // distinguishes a dead node from a cut cable.
 package membership

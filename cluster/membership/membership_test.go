@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"quorate/internal/testkit/port"
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/port"
+	"quorate/test/kit/wait"
 )
 
 func start(t *testing.T, name string, key byte) (*Gossip, string) {

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"quorate/internal/bounded"
-	"quorate/internal/edited"
+	"quorate/internal/input/edited"
 )
 
 // linePrefix begins every enrolment line and contains its version.

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"quorate/internal/durable"
+	"quorate/host/files/durable"
 )
 
 // The files in an identity directory.

@@ -14,8 +14,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"quorate/internal/chain"
-	"quorate/internal/durable"
+	"quorate/cluster/trust/chain"
+	"quorate/host/files/durable"
 )
 
 // Identity is the identity of a member: who it is, and how it recognises the others. Certificates

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"quorate/internal/chain"
+	"quorate/cluster/trust/chain"
 )
 
 // ServerTLS is for listeners: clients must have a certificate of the cluster.

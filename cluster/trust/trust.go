@@ -7,7 +7,7 @@
 // 1.3, and both sides check that URI. An administrator has a client certificate,
 // quorate://CLUSTER/admin/USER, which is valid only for the API.
 //
-// cluster/node and the daemons call it. It opens no connections and makes no cluster decisions; it builds
+// node/clusterd and the daemons call it. It opens no connections and makes no cluster decisions; it builds
 // configurations for crypto/tls.
 //
 // Caveats: a certificate proves the identity of a node, but not that it is still a member. The function given

@@ -13,7 +13,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/edited"
+	"quorate/internal/input/edited"
 )
 
 // balanceFlags are the balancer's settings as flags.

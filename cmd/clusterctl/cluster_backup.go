@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/backup"
 	"quorate/cluster/client"
-	"quorate/internal/durable"
+	"quorate/cluster/settingsbackup"
+	"quorate/host/files/durable"
 )
 
 type cmdClusterBackup struct {
@@ -44,7 +44,7 @@ func passphraseFlag(cmd *cobra.Command, path *string) {
 }
 
 func (c *cmdClusterBackup) run(ctx context.Context, cl *client.Client, args []string) error {
-	passphrase, err := backup.ReadPassphrase(c.passphrase)
+	passphrase, err := settingsbackup.ReadPassphrase(c.passphrase)
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ objects. Run it as root on a node.`,
 }
 
 func (c *cmdClusterRestore) run(ctx context.Context, cl *client.Client, args []string) (err error) {
-	if c.req.Passphrase, err = backup.ReadPassphrase(c.passphrase); err != nil {
+	if c.req.Passphrase, err = settingsbackup.ReadPassphrase(c.passphrase); err != nil {
 		return err
 	}
 	f, err := os.Open(args[0])
@@ -115,11 +115,11 @@ func (c *cmdClusterRestore) run(ctx context.Context, cl *client.Client, args []s
 		return err
 	}
 	defer f.Close()
-	if c.req.File, err = io.ReadAll(io.LimitReader(f, backup.MaxSize+1)); err != nil {
+	if c.req.File, err = io.ReadAll(io.LimitReader(f, settingsbackup.MaxSize+1)); err != nil {
 		return err
 	}
-	if len(c.req.File) > backup.MaxSize {
-		return errors.New(clean(fmt.Sprintf("%s is not a cluster backup: it is larger than %s", args[0], formatSize(backup.MaxSize))))
+	if len(c.req.File) > settingsbackup.MaxSize {
+		return errors.New(clean(fmt.Sprintf("%s is not a cluster backup: it is larger than %s", args[0], formatSize(settingsbackup.MaxSize))))
 	}
 	stream, err := cl.Cluster.ClusterRestore(ctx, connect.NewRequest(&c.req))
 	if err != nil {

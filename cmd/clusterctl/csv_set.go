@@ -10,7 +10,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/quantity"
+	"quorate/internal/input/quantity"
 )
 
 type cmdCsvSet struct {

@@ -12,7 +12,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/vmwords"
+	"quorate/resources/vm/vmsetting"
 )
 
 func init() { commands = append(commands, func(a *app) maker { return nounEstate{a} }) }
@@ -177,7 +177,7 @@ Those that are not given stay as they are. An empty value, 0 or false removes on
 	f.BoolVar(&c.choice.DiscardState, "discard-state", false, "accept a saved VM, or a snapshot of a running one, as after a power failure")
 	f.BoolVar(&c.choice.NewIdentity, "new-identity", false, "give it a new UUID and new MAC addresses")
 	complete(c.cmd, "volume", c.app.names(volumeNames))
-	complete(c.cmd, "os", cobra.FixedCompletions(vmwords.Systems, cobra.ShellCompDirectiveNoFileComp))
+	complete(c.cmd, "os", cobra.FixedCompletions(vmsetting.Systems, cobra.ShellCompDirectiveNoFileComp))
 	for _, flag := range []string{"name", "order", "memory", "cpus"} {
 		complete(c.cmd, flag, cobra.NoFileCompletions)
 	}

@@ -14,8 +14,8 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
 	"quorate/internal/bounded"
-	"quorate/internal/edited"
-	"quorate/internal/quantity"
+	"quorate/internal/input/edited"
+	"quorate/internal/input/quantity"
 )
 
 // planFile is the plan of an estate's import as a file. docs/estate.md describes it.

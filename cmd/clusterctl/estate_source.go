@@ -11,7 +11,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
 	"quorate/internal/bounded"
-	"quorate/internal/edited"
+	"quorate/internal/input/edited"
 )
 
 // nounEstateSource groups the commands for the sources of VMs.

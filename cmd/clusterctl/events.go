@@ -10,10 +10,10 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/cluster/notify"
-	"quorate/internal/choice"
+	"quorate/cluster/rules/notify"
+	"quorate/internal/input/choice"
+	"quorate/internal/input/quantity"
 	"quorate/internal/message/messagepb"
-	"quorate/internal/quantity"
 )
 
 func init() { commands = append(commands, func(a *app) maker { return &cmdEvents{app: a} }) }

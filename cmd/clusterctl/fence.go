@@ -16,7 +16,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
 	"quorate/internal/bounded"
-	"quorate/internal/edited"
+	"quorate/internal/input/edited"
 )
 
 func init() { commands = append(commands, func(a *app) maker { return nounFence{a} }) }

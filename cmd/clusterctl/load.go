@@ -12,9 +12,8 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/historytext"
-	"quorate/internal/quantity"
-	"quorate/internal/recordtext"
+	"quorate/cluster/report"
+	"quorate/internal/input/quantity"
 )
 
 func init() { commands = append(commands, func(a *app) maker { return nounLoad{a} }) }
@@ -62,7 +61,7 @@ failovers in it. A step without measurements has no row. CSV and JSON have more 
 	complete(cmd, "since", cobra.NoFileCompletions)
 	complete(cmd, "until", cobra.NoFileCompletions)
 	complete(cmd, "step", cobra.NoFileCompletions)
-	ownWords(cmd, "format", string(formatTable), recordtext.FormatCSV, recordtext.FormatJSON)
+	ownWords(cmd, "format", string(formatTable), report.FormatCSV, report.FormatJSON)
 	return cmd
 }
 
@@ -87,7 +86,7 @@ func (c *cmdLoad) request(name string) (req *apipb.HistoryRequest, err error) {
 func (c *cmdLoad) run(ctx context.Context, cl *client.Client, args []string) error {
 	standard := string(formatTable)
 	if c.app.asJSON() {
-		standard = recordtext.FormatJSON
+		standard = report.FormatJSON
 	}
 	req, err := c.request(args[0])
 	if err != nil {
@@ -101,11 +100,11 @@ func (c *cmdLoad) run(ctx context.Context, cl *client.Client, args []string) err
 		_ = printText(c.app.err, "Warning: this node cannot write its copy of the history: "+clean(res.Msg.Fault)+".\n")
 	}
 	switch cmp.Or(c.format, standard) {
-	case recordtext.FormatJSON:
+	case report.FormatJSON:
 		return c.app.printJSON(message(res.Msg))
-	case recordtext.FormatCSV:
+	case report.FormatCSV:
 		out := bufio.NewWriter(c.app.out)
-		return cmp.Or(historytext.WriteCSV(out, res.Msg, c.app.zone), out.Flush())
+		return cmp.Or(report.WriteHistory(out, res.Msg, c.app.zone), out.Flush())
 	}
 	c.print(res.Msg)
 	return nil

@@ -12,8 +12,8 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/durable"
-	"quorate/internal/support"
+	"quorate/host/files/durable"
+	"quorate/ui/support"
 )
 
 func init() { commands = append(commands, func(a *app) maker { return nounLog{a} }) }

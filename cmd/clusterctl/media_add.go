@@ -16,7 +16,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/image"
+	"quorate/host/image"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 )
 
 // productTexts returns the string literals of the product's source by their positions. Those that are joined

@@ -12,7 +12,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/netplan"
+	"quorate/host/network/netplan"
 	"quorate/internal/shell"
 )
 

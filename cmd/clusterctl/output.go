@@ -9,7 +9,7 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
-	"quorate/internal/choice"
+	"quorate/internal/input/choice"
 )
 
 // outputFormat is the value of --output.

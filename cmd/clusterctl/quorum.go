@@ -11,7 +11,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/choice"
+	"quorate/internal/input/choice"
 	"quorate/quorum"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/quantity"
-	"quorate/internal/recordtext"
+	"quorate/cluster/report"
+	"quorate/internal/input/quantity"
 )
 
 func init() { commands = append(commands, func(a *app) maker { return nounRecord{a} }) }
@@ -124,7 +124,7 @@ func (c *cmdRecordSearch) run(ctx context.Context, cl *client.Client, _ []string
 
 func (c *cmdRecordSearch) print(e *apipb.RecordEntry) error {
 	if c.app.asJSON() {
-		_, err := c.app.out.Write(append(recordtext.JSON(e, c.app.zone), '\n'))
+		_, err := c.app.out.Write(append(report.EntryJSON(e, c.app.zone), '\n'))
 		return err
 	}
 	who, what := cmp.Or(e.User, "(the cluster)"), e.Text
@@ -136,14 +136,14 @@ func (c *cmdRecordSearch) print(e *apipb.RecordEntry) error {
 		who += ")"
 		what = strings.TrimSpace(e.Action + " " + strings.TrimPrefix(e.Arguments, "{}"))
 		if e.Type != "call" {
-			what = strings.TrimSpace(e.Type + " (" + e.Action + ") " + list(recordtext.ObjectNames(e)))
+			what = strings.TrimSpace(e.Type + " (" + e.Action + ") " + list(report.ObjectNames(e)))
 		}
 		if e.Text != "" {
 			what += ": " + e.Text
 		}
 	}
 	c.app.printf("%s  %-7s  %s: %s\n", time.UnixMilli(e.AtMs).In(c.app.zone).Format(time.DateTime), clean(e.Outcome),
-		recordtext.EscapeControls(who), recordtext.EscapeControls(what))
+		report.EscapeControls(who), report.EscapeControls(what))
 	return nil
 }
 
@@ -165,21 +165,21 @@ line.`,
 	}
 	c.filters.add(cmd, c.app)
 	cmd.Flags().StringVar(&c.format, "format", "", "`format`: csv or json (default csv, or json with -o json)")
-	ownWords(cmd, "format", recordtext.Formats...)
+	ownWords(cmd, "format", report.Formats...)
 	return cmd
 }
 
 func (c *cmdRecordExport) run(ctx context.Context, cl *client.Client, _ []string) error {
-	standard := recordtext.FormatCSV
+	standard := report.FormatCSV
 	if c.app.asJSON() {
-		standard = recordtext.FormatJSON
+		standard = report.FormatJSON
 	}
 	req, err := c.filters.request(c.app)
 	if err != nil {
 		return err
 	}
 	out := bufio.NewWriterSize(c.app.out, 64<<10)
-	export, err := recordtext.NewWriter(out, cmp.Or(c.format, standard), c.app.zone)
+	export, err := report.NewRecordWriter(out, cmp.Or(c.format, standard), c.app.zone)
 	if err != nil {
 		return err
 	}

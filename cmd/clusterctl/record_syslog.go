@@ -13,7 +13,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
 	"quorate/internal/bounded"
-	"quorate/internal/edited"
+	"quorate/internal/input/edited"
 )
 
 // nounSyslog groups the commands for the record's syslog server.

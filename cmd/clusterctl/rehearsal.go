@@ -13,7 +13,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/rehearsaltext"
+	"quorate/cluster/report"
 )
 
 func init() { commands = append(commands, func(a *app) maker { return nounRehearsal{a} }) }
@@ -64,22 +64,22 @@ func readRehearsal(ctx context.Context, cl *client.Client, number string) (*apip
 }
 
 // findRehearsedVM returns the VM with a number or a name. Without either, the rehearsal must have only one.
-func findRehearsedVM(report *apipb.Rehearsal, args []string) (*apipb.RehearsedVm, error) {
-	if report.Unavailable {
-		return nil, &statusError{client.ExitRefused, clean(report.Reason)}
+func findRehearsedVM(rehearsal *apipb.Rehearsal, args []string) (*apipb.RehearsedVm, error) {
+	if rehearsal.Unavailable {
+		return nil, &statusError{client.ExitRefused, clean(rehearsal.Reason)}
 	}
-	if len(args) == 0 && len(report.Vms) == 1 {
-		return report.Vms[0], nil
+	if len(args) == 0 && len(rehearsal.Vms) == 1 {
+		return rehearsal.Vms[0], nil
 	} else if len(args) == 0 {
-		return nil, usage("rehearsal %d has %d VMs: add the name or number of one", report.Id, len(report.Vms))
+		return nil, usage("rehearsal %d has %d VMs: add the name or number of one", rehearsal.Id, len(rehearsal.Vms))
 	}
 	name := strings.TrimSpace(args[0])
-	if number, err := strconv.Atoi(name); err == nil && number >= 1 && number <= len(report.Vms) {
-		return report.Vms[number-1], nil
+	if number, err := strconv.Atoi(name); err == nil && number >= 1 && number <= len(rehearsal.Vms) {
+		return rehearsal.Vms[number-1], nil
 	}
-	found := slices.DeleteFunc(slices.Clone(report.Vms), func(v *apipb.RehearsedVm) bool { return !strings.EqualFold(v.Name, name) })
+	found := slices.DeleteFunc(slices.Clone(rehearsal.Vms), func(v *apipb.RehearsedVm) bool { return !strings.EqualFold(v.Name, name) })
 	if len(found) != 1 {
-		return nil, usage("rehearsal %d has %d VMs named %q: use a number from `clusterctl rehearsal show %[1]d`", report.Id, len(found), name)
+		return nil, usage("rehearsal %d has %d VMs named %q: use a number from `clusterctl rehearsal show %[1]d`", rehearsal.Id, len(found), name)
 	}
 	return found[0], nil
 }
@@ -135,18 +135,18 @@ func (c *cmdRehearsalVnc) command() *cobra.Command {
 
 func (c *cmdRehearsalVnc) run(ctx context.Context, cl *client.Client, args []string) error {
 	return c.vnc.serve(ctx, func() (none vncTarget, _ error) {
-		report, err := readRehearsal(ctx, cl, args[0])
+		rehearsal, err := readRehearsal(ctx, cl, args[0])
 		if err != nil {
 			return none, err
 		}
-		v, err := findRehearsedVM(report, args[1:])
+		v, err := findRehearsedVM(rehearsal, args[1:])
 		if err != nil {
 			return none, err
 		}
-		if !v.Running && rehearsaltext.IsResult(v.State) {
+		if !v.Running && report.IsResult(v.State) {
 			return none, &statusError{client.ExitRefused, clean(v.Name) + " is not running: rehearse it again with --keep"}
 		}
-		first := &apipb.Chunk{Rehearsal: &apipb.RehearsalRequest{Id: report.Id, Number: v.Number}}
+		first := &apipb.Chunk{Rehearsal: &apipb.RehearsalRequest{Id: rehearsal.Id, Number: v.Number}}
 		return vncTarget{v.Name, cl.Rehearsal.RehearsalVnc, first}, nil
 	})
 }
@@ -165,14 +165,14 @@ With the name or number of a VM, the others continue. The report stays.`,
 }
 
 func (c *cmdRehearsalEnd) run(ctx context.Context, cl *client.Client, args []string) error {
-	report, err := readRehearsal(ctx, cl, args[0])
+	rehearsal, err := readRehearsal(ctx, cl, args[0])
 	if err != nil {
 		return err
 	}
-	req := &apipb.RehearsalRequest{Id: report.Id}
-	subject := fmt.Sprint("Rehearsal ", report.Id)
+	req := &apipb.RehearsalRequest{Id: rehearsal.Id}
+	subject := fmt.Sprint("Rehearsal ", rehearsal.Id)
 	if len(args) > 1 {
-		v, err := findRehearsedVM(report, args[1:])
+		v, err := findRehearsedVM(rehearsal, args[1:])
 		if err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/rehearsaltext"
+	"quorate/cluster/report"
 )
 
 type cmdRehearsalShow struct {
@@ -36,18 +36,18 @@ shows whether it has booted.`,
 }
 
 func (c *cmdRehearsalShow) run(ctx context.Context, cl *client.Client, args []string) error {
-	report, err := readRehearsal(ctx, cl, args[0])
+	rehearsal, err := readRehearsal(ctx, cl, args[0])
 	if err != nil {
 		return err
 	}
 	if c.html == "" && c.screenshots == "" {
-		return c.app.printRehearsal(report)
+		return c.app.printRehearsal(rehearsal)
 	}
-	if err := c.save(ctx, cl, report); err != nil {
+	if err := c.save(ctx, cl, rehearsal); err != nil {
 		return err
 	}
 	if c.app.asJSON() {
-		return c.app.printJSON(message(report))
+		return c.app.printJSON(message(rehearsal))
 	}
 	if c.html != "" {
 		c.app.printf("The report is in %s.\n", clean(c.html))
@@ -71,20 +71,20 @@ func (f reportFacts) rows() []table.Row {
 	return each(f, func(pair [2]string) table.Row { return row(pair[0], pair[1]) })
 }
 
-func (a *app) printRehearsal(report *apipb.Rehearsal) error {
+func (a *app) printRehearsal(rehearsal *apipb.Rehearsal) error {
 	if a.asJSON() {
-		return a.printJSON(message(report))
+		return a.printJSON(message(rehearsal))
 	}
-	printPairs(a.out, a.rehearsalFacts(report).rows()...)
-	for _, v := range report.Vms {
+	printPairs(a.out, a.rehearsalFacts(rehearsal).rows()...)
+	for _, v := range rehearsal.Vms {
 		a.printf("\n")
 		printPairs(a.out, append([]table.Row{row(fmt.Sprint("VM ", v.Number), v.Name)}, a.rehearsedVMFacts(v).rows()...)...)
 	}
-	if slices.ContainsFunc(report.Vms, (*apipb.RehearsedVm).GetHasScreenshot) {
-		a.printf("\nSee the screenshots with `clusterctl rehearsal show %d --html report.html`.\n", report.Id)
+	if slices.ContainsFunc(rehearsal.Vms, (*apipb.RehearsedVm).GetHasScreenshot) {
+		a.printf("\nSee the screenshots with `clusterctl rehearsal show %d --html report.html`.\n", rehearsal.Id)
 	}
-	if at := slices.IndexFunc(report.Vms, (*apipb.RehearsedVm).GetRunning); at >= 0 {
-		a.printf("\nOpen a screen with `clusterctl rehearsal vnc %d %d`, and finish with `clusterctl rehearsal end %[1]d`.\n", report.Id, at+1)
+	if at := slices.IndexFunc(rehearsal.Vms, (*apipb.RehearsedVm).GetRunning); at >= 0 {
+		a.printf("\nOpen a screen with `clusterctl rehearsal vnc %d %d`, and finish with `clusterctl rehearsal end %[1]d`.\n", rehearsal.Id, at+1)
 	}
 	return nil
 }
@@ -107,9 +107,9 @@ func (a *app) rehearsalFacts(r *apipb.Rehearsal) (facts reportFacts) {
 
 func (a *app) rehearsedVMFacts(v *apipb.RehearsedVm) (facts reportFacts) {
 	meaning := map[string]string{
-		rehearsaltext.Responded: "its guest agent is running",
-		rehearsaltext.Ran:       "no guest agent responded, so only its screen shows whether it has booted",
-		rehearsaltext.Stopped:   "the guest switched itself off",
+		report.Responded: "its guest agent is running",
+		report.Ran:       "no guest agent responded, so only its screen shows whether it has booted",
+		report.Stopped:   "the guest switched itself off",
 	}
 	facts.add("Result", v.State+colon(meaning[v.State]))
 	facts.add("Reason", v.Reason)
@@ -126,7 +126,7 @@ func (a *app) rehearsedVMFacts(v *apipb.RehearsedVm) (facts reportFacts) {
 		facts.add("Disks", formatSize(v.ReadBytes)+" read, "+formatSize(v.WrittenBytes)+" written")
 	}
 	if v.MemoryMib > 0 {
-		firmware := rehearsaltext.Firmware(v.Firmware, v.SecureBoot, v.Tpm)
+		firmware := report.Firmware(v.Firmware, v.SecureBoot, v.Tpm)
 		facts.add("Hardware", fmt.Sprintf("%s, %d vCPU, %d NIC, %s", memory(uint64(v.MemoryMib)), v.Cpus, v.Nics, firmware))
 	}
 	if v.StateDiscarded {

@@ -12,7 +12,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/rehearsaltext"
+	"quorate/cluster/report"
 )
 
 const (
@@ -98,22 +98,22 @@ func (r *rehearsalFlags) run(ctx context.Context, a *app, cl *client.Client, vms
 }
 
 func (r *rehearsalFlags) follow(ctx context.Context, a *app, cl *client.Client, id uint64) error {
-	report, err := a.awaitRehearsal(ctx, cl, id, func(now *apipb.Rehearsal) bool {
+	rehearsal, err := a.awaitRehearsal(ctx, cl, id, func(now *apipb.Rehearsal) bool {
 		return r.keep > 0 && now.Finished == now.Total && slices.ContainsFunc(now.Vms, (*apipb.RehearsedVm).GetRunning)
 	})
 	if err != nil {
 		return err
 	}
-	if err := a.printRehearsal(report); err != nil {
+	if err := a.printRehearsal(rehearsal); err != nil {
 		return err
 	}
-	if r.holdsFiles && report.State == rehearsaltext.Running {
+	if r.holdsFiles && rehearsal.State == report.Running {
 		fmt.Fprintln(a.err, "The VMs read their files through this command. Ctrl-C ends the rehearsal.")
-		if report, err = a.awaitRehearsal(ctx, cl, id, func(*apipb.Rehearsal) bool { return false }); err != nil {
+		if rehearsal, err = a.awaitRehearsal(ctx, cl, id, func(*apipb.Rehearsal) bool { return false }); err != nil {
 			return err
 		}
 	}
-	return rehearsalError(report)
+	return rehearsalError(rehearsal)
 }
 
 // awaitRehearsal returns the report when the rehearsal has ended, or isEnough accepts it.
@@ -128,7 +128,7 @@ func (a *app) awaitRehearsal(ctx context.Context, cl *client.Client, id uint64, 
 		if err != nil {
 			return nil, err
 		}
-		if res.Msg.State != rehearsaltext.Running || isEnough(res.Msg) {
+		if res.Msg.State != report.Running || isEnough(res.Msg) {
 			return res.Msg, nil
 		}
 		if progress := fmt.Sprintf("VMs with a result: %d of %d", res.Msg.Finished, res.Msg.Total); progress != shown {
@@ -144,15 +144,15 @@ func (a *app) awaitRehearsal(ctx context.Context, cl *client.Client, id uint64, 
 }
 
 // rehearsalError returns nil if each VM ran for the whole time for which it was to be watched.
-func rehearsalError(report *apipb.Rehearsal) error {
-	if report.Reason != "" {
-		return &statusError{client.ExitFailed, fmt.Sprintf("rehearsal %d is incomplete: %s", report.Id, clean(report.Reason))}
+func rehearsalError(rehearsal *apipb.Rehearsal) error {
+	if rehearsal.Reason != "" {
+		return &statusError{client.ExitFailed, fmt.Sprintf("rehearsal %d is incomplete: %s", rehearsal.Id, clean(rehearsal.Reason))}
 	}
-	others := slices.DeleteFunc(slices.Clone(report.Vms), func(v *apipb.RehearsedVm) bool {
-		return v.State == rehearsaltext.Ran || v.State == rehearsaltext.Responded
+	others := slices.DeleteFunc(slices.Clone(rehearsal.Vms), func(v *apipb.RehearsedVm) bool {
+		return v.State == report.Ran || v.State == report.Responded
 	})
 	if len(others) > 0 {
-		return &statusError{client.ExitFailed, fmt.Sprintf("VMs that did not run to the end: %d of %d", len(others), report.Total)}
+		return &statusError{client.ExitFailed, fmt.Sprintf("VMs that did not run to the end: %d of %d", len(others), rehearsal.Total)}
 	}
 	return nil
 }

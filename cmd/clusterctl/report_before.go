@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/durable"
+	"quorate/host/files/durable"
 )
 
 // maxReport limits how much of an earlier report is read: 64 nodes with hundreds of LUNs need less.

@@ -4,8 +4,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"quorate/cluster/client"
-	"quorate/internal/decimalflag"
-	"quorate/internal/plainhelp"
+	"quorate/internal/input/decimalflag"
+	"quorate/internal/input/plainhelp"
 )
 
 // Commands and flags are found without regard to case.

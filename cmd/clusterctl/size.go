@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/pflag"
 
-	"quorate/internal/quantity"
+	"quorate/internal/input/quantity"
 )
 
 // size is a flag's value in bytes, parsed as the size of a disk.

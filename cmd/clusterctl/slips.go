@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"quorate/internal/choice"
+	"quorate/internal/input/choice"
 )
 
 // valuesOf accepts arguments as values of a flag: users write `node add s3`, because they also

@@ -15,7 +15,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/quantity"
+	"quorate/internal/input/quantity"
 	"quorate/internal/shell"
 )
 

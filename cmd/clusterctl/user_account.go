@@ -12,7 +12,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/choice"
+	"quorate/internal/input/choice"
 )
 
 // roleFlags give one role, for the whole cluster or for some tags.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 )
 
 // TestProbeMovesBetweenEachPair checks that each migration begins where the previous one ended and that all

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/cloudinit"
+	"quorate/resources/vm/cloudinit"
 )
 
 // cloudInitFlags are the flags for the cloud-init configuration that a new VM reads at its first boot.

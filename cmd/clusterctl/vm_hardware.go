@@ -5,7 +5,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/vmsetting"
+	"quorate/resources/vm/vmsetting"
 )
 
 // hardwareFlags are the flags for a new VM: its settings, and the kinds of its devices.

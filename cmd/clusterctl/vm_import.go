@@ -15,9 +15,9 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/quantity"
+	"quorate/internal/input/quantity"
 	"quorate/internal/shell"
-	"quorate/internal/vmsetting"
+	"quorate/resources/vm/vmsetting"
 )
 
 type cmdVMImport struct {

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"quorate/cluster/client"
-	"quorate/internal/sshdir"
+	"quorate/host/mounts/sshdir"
 )
 
 // requestFrom imports files of the directory that --from names.

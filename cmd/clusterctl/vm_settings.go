@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/proto"
 
-	"quorate/internal/vmsetting"
+	"quorate/resources/vm/vmsetting"
 )
 
 // settingFlags are a command's flags for the rows of vmsetting.Table.

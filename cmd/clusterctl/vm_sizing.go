@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/quantity"
+	"quorate/internal/input/quantity"
 )
 
 // limit is the value of a flag that sets a limit or removes it.

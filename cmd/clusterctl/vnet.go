@@ -12,7 +12,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/quantity"
+	"quorate/internal/input/quantity"
 )
 
 func init() { commands = append(commands, func(a *app) maker { return nounVnet{a} }) }

@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"quorate/cluster/notify"
-	"quorate/internal/choice"
-	"quorate/internal/vmwords"
+	"quorate/cluster/rules/notify"
+	"quorate/internal/input/choice"
 	"quorate/resources"
+	"quorate/resources/vm/vmsetting"
 )
 
 // wordList describes the words that a flag accepts.
@@ -24,16 +24,16 @@ type wordList struct {
 
 // wordLists maps each flag name to the words that the flag accepts.
 var wordLists = withSettingWords(map[string]wordList{
-	"bus":           {words: vmwords.DiskBuses},
-	"card":          {words: vmwords.CardModels},
+	"bus":           {words: vmsetting.DiskBuses},
+	"card":          {words: vmsetting.CardModels},
 	"compress":      {words: []string{"auto", "on", "off"}},
 	"controller":    {words: []string{"usb", "scsi"}},
 	"converge":      {words: []string{"wait", "pause", "bandwidth", "throttle"}, many: true},
-	"disk-bus":      {words: vmwords.DiskBuses},
+	"disk-bus":      {words: vmsetting.DiskBuses},
 	"format":        {words: []string{"raw", "qcow2"}},
 	"force":         {words: []string{"stop", "save", "wait"}},
 	"level":         {words: []string{"off", "rules", "low", "medium", "high"}},
-	"model":         {words: vmwords.CardModels},
+	"model":         {words: vmsetting.CardModels},
 	"on-failure":    {words: []string{"move", "stay"}},
 	"priority":      {words: []string{"high", "medium", "low", "no-auto-start"}},
 	"quorum":        {words: modes()},

@@ -1,7 +1,7 @@
 // Command clusterd is the control daemon of a node: it runs consensus, the witness, the leader's controller,
 // the agents and the API.
 //
-// It reads its flags and configuration and runs cluster/node until it receives a signal to stop. The service
+// It reads its flags and configuration and runs node/clusterd until it receives a signal to stop. The service
 // manager starts it. It can be restarted at any time without affecting VMs and services. See package node.
 package main
 
@@ -21,8 +21,8 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/cluster/node"
-	"quorate/internal/notify"
+	"quorate/host/system/sdnotify"
+	"quorate/node/clusterd"
 	"quorate/resources/vm"
 )
 
@@ -40,7 +40,7 @@ func run() int {
 	if len(os.Args) > 1 && os.Args[1] == "network" {
 		return runNetwork(os.Args[2:])
 	}
-	systemd := notify.Take() // before any child is started
+	systemd := sdnotify.Take() // before any child is started
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 	}
@@ -65,7 +65,7 @@ func run() int {
 	opt.MachineLogs = machineLogs(opt.Options)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	n, err := node.New(opt.Options)
+	n, err := clusterd.New(opt.Options)
 	if err == nil {
 		err = n.Start()
 	}
@@ -89,7 +89,7 @@ func run() int {
 
 // machineLogs mounts a separate in-memory file system for VM logs and returns its path. It returns "" if that
 // fails; VMs run anyway.
-func machineLogs(opt node.Options) string {
+func machineLogs(opt clusterd.Options) string {
 	dir := filepath.Join(opt.StateDir, "logs")
 	if !filepath.IsAbs(dir) {
 		return "" // node.New rejects a relative state directory

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"quorate/internal/host/network"
+	"quorate/host/network"
 )
 
 // runNetwork executes `clusterd network`. It reads no configuration, so that a mistake there cannot leave a server without its networks.

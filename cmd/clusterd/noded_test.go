@@ -8,8 +8,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster/keeper/keeperpb"
-	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
+	"quorate/node/noded/keeperpb"
+	"quorate/node/noded/keeperpb/keeperpbconnect"
 )
 
 // idle is a fake noded of a server that belongs to no cluster.

@@ -10,11 +10,11 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"quorate/cluster/node"
-	daemon "quorate/cluster/options"
-	"quorate/disk/kernel"
+	"quorate/host/disk/kernel"
 	"quorate/internal/bounded"
-	"quorate/internal/edited"
+	"quorate/internal/input/edited"
+	"quorate/node/clusterd"
+	daemon "quorate/node/options"
 	"quorate/resources/vm"
 )
 
@@ -44,7 +44,7 @@ type file struct {
 const defaultConfig = "/etc/quorate/clusterd.yaml"
 
 type allOptions struct {
-	node.Options
+	clusterd.Options
 	// check makes clusterd validate the settings and exit.
 	check bool
 }
@@ -81,7 +81,7 @@ func options(args []string) (allOptions, error) {
 	if under.KernelLUNs != nil && !*under.KernelLUNs {
 		luns = ""
 	}
-	return allOptions{node.Options{
+	return allOptions{clusterd.Options{
 		Name: cmp.Or(f.Name, under.Name), StateDir: cmp.Or(f.State, under.State), RunDir: cmp.Or(f.Run, under.Run), EtcDir: under.Etc,
 		StorageDir: under.Storage, MediaDir: under.Media, Listen: cmp.Or(f.Listen, under.Listen), KeeperPort: under.KeeperPort,
 		GossipPort: under.GossipPort,

@@ -17,10 +17,10 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/cluster/node"
 	"quorate/cluster/trust"
-	testport "quorate/internal/testkit/port"
-	"quorate/internal/testkit/wait"
+	"quorate/node/clusterd"
+	testport "quorate/test/kit/port"
+	"quorate/test/kit/wait"
 )
 
 // write writes a configuration file the way a Windows editor does.
@@ -110,9 +110,9 @@ log-level: error
 	}
 }
 
-func started(t *testing.T, opt node.Options) *node.Node {
+func started(t *testing.T, opt clusterd.Options) *clusterd.Node {
 	t.Helper()
-	n, err := node.New(opt)
+	n, err := clusterd.New(opt)
 	if err == nil {
 		err = n.Start()
 	}
@@ -144,7 +144,7 @@ func TestMemberStartsWithInvalidEnrolmentKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	opt := node.Options{
+	opt := clusterd.Options{
 		Name: "srv7", StateDir: dir + "/state", RunDir: dir + "/run", EtcDir: dir + "/etc", StorageDir: dir + "/storage",
 		Listen: fmt.Sprintf("127.0.0.1:%d", testport.Reserve(t)), Accel: "tcg",
 	}
@@ -248,7 +248,7 @@ func TestBadOptions(t *testing.T) {
 		write(t, name, text)
 		opt, err := options([]string{"--config", name})
 		if err == nil {
-			_, err = node.New(opt.Options)
+			_, err = clusterd.New(opt.Options)
 		}
 		if err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("starting with %s = %v, want an error containing %q", text, err, says)

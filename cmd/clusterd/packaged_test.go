@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"quorate/cluster/node"
+	"quorate/node/clusterd"
 )
 
 // TestPackagedFileExplainsEverySetting checks that the packaged configuration file has a commented-out line
@@ -29,7 +29,7 @@ func TestPackagedFileExplainsEverySetting(t *testing.T) {
 	}
 	opt, err := options([]string{"--config", all})
 	if err == nil {
-		_, err = node.New(opt.Options)
+		_, err = clusterd.New(opt.Options)
 	}
 	if err != nil {
 		t.Fatal(err)

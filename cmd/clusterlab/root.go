@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quorate/internal/decimalflag"
-	"quorate/internal/plainhelp"
+	"quorate/internal/input/decimalflag"
+	"quorate/internal/input/plainhelp"
 	"quorate/test/lab"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 
 	"golang.org/x/sys/unix"
 )

@@ -1,6 +1,6 @@
 // Command noded serves a node's volumes and holds its lease.
 //
-// It reads its flags and configuration, and runs cluster/keeper until it receives a signal to stop. The
+// It reads its flags and configuration, and runs node/noded until it receives a signal to stop. The
 // service manager starts it, and clusterd controls it. It makes no decisions; see package keeper.
 //
 // `noded hold` is a second process of the same program. noded starts it, and it outlives noded: it keeps the
@@ -20,9 +20,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"quorate/cluster/keeper"
-	"quorate/internal/notify"
-	"quorate/internal/sysmon"
+	"quorate/host/system/sdnotify"
+	"quorate/node/noded"
+	"quorate/node/noded/sysmon"
 )
 
 // stopTimeout limits how long closing the volumes may take at shutdown.
@@ -57,14 +57,14 @@ func run() int {
 	defer stop()
 	if hold {
 		protect(false, log)
-		if err := keeper.Hold(ctx, o.Options); err != nil {
+		if err := noded.Hold(ctx, o.Options); err != nil {
 			log.Error("the holder process failed", zap.Error(err))
 			return 1
 		}
 		return 0
 	}
 	o.StartHolder = func() error { return startHolder(self, args) }
-	k, err := keeper.New(o.Options)
+	k, err := noded.New(o.Options)
 	if err == nil {
 		protect(o.realtime, log)
 		if err := sysmon.Relax(); err != nil {
@@ -78,8 +78,8 @@ func run() int {
 	}
 	replace := make(chan os.Signal, 1)
 	signal.Notify(replace, syscall.SIGHUP)
-	log.Info("noded is running", zap.String("version", o.Version), zap.String("socket", o.RunDir+"/"+keeper.SocketName))
-	notify.Running(ctx, log, k.Responds)
+	log.Info("noded is running", zap.String("version", o.Version), zap.String("socket", o.RunDir+"/"+noded.SocketName))
+	sdnotify.Running(ctx, log, k.Responds)
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():

@@ -11,10 +11,10 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"quorate/cluster/keeper"
-	"quorate/disk/iscsi"
+	"quorate/host/disk/iscsi"
 	"quorate/internal/bounded"
-	"quorate/internal/edited"
+	"quorate/internal/input/edited"
+	"quorate/node/noded"
 )
 
 // file is the configuration file. Flags override it.
@@ -36,7 +36,7 @@ var version string
 const defaultConfig = "/etc/quorate/noded.yaml"
 
 type allOptions struct {
-	keeper.Options
+	noded.Options
 	realtime bool
 	// check makes noded validate the settings and exit.
 	check bool
@@ -89,7 +89,7 @@ func options(args []string) (allOptions, *zap.Logger, error) {
 	if err != nil {
 		return allOptions{}, nil, err
 	}
-	o := apply(f, keeper.DefaultOptions(host, log))
+	o := apply(f, noded.DefaultOptions(host, log))
 	if err := o.Validate(); err != nil {
 		return allOptions{}, nil, err
 	}
@@ -131,7 +131,7 @@ func merge(f, under file) file {
 }
 
 // apply replaces the defaults by the values that were given.
-func apply(f file, o keeper.Options) keeper.Options {
+func apply(f file, o noded.Options) noded.Options {
 	over := func(s *string, with string) {
 		if with != "" {
 			*s = with

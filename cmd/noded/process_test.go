@@ -20,11 +20,11 @@ import (
 	"connectrpc.com/connect"
 	"golang.org/x/sys/unix"
 
-	"quorate/cluster/keeper"
-	"quorate/cluster/keeper/holder"
-	"quorate/cluster/keeper/keeperpb"
-	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
-	"quorate/internal/testkit/wait"
+	"quorate/node/noded"
+	"quorate/node/noded/holder"
+	"quorate/node/noded/keeperpb"
+	"quorate/node/noded/keeperpb/keeperpbconnect"
+	"quorate/test/kit/wait"
 )
 
 // asNoded is the environment variable that makes the test binary run as noded.
@@ -204,7 +204,7 @@ func TestProtected(t *testing.T) {
 func (p *process) status() *keeperpb.StatusResponse {
 	p.t.Helper()
 	hc := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "unix", filepath.Join(p.dir, "run", keeper.SocketName))
+		return (&net.Dialer{}).DialContext(ctx, "unix", filepath.Join(p.dir, "run", noded.SocketName))
 	}}}
 	defer hc.CloseIdleConnections()
 	res, err := keeperpbconnect.NewKeeperServiceClient(hc, "http://noded").Status(p.t.Context(), connect.NewRequest(&keeperpb.StatusRequest{}))

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"quorate/cluster/keeper"
+	"quorate/node/noded"
 )
 
 // handOverTimeout limits how long coordinators may take to write their last changes.
@@ -27,7 +27,7 @@ func startHolder(self string, args []string) error {
 }
 
 // reexec replaces this process with the binary that is now at the path self. It returns only on failure.
-func reexec(ctx context.Context, k *keeper.Keeper, self string) error {
+func reexec(ctx context.Context, k *noded.Keeper, self string) error {
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	if err := k.HandOver(ctx); err != nil {

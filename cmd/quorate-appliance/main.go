@@ -12,9 +12,9 @@ import (
 	"strings"
 	"syscall"
 
-	"quorate/internal/appliance/installer"
-	"quorate/internal/appliance/screen"
-	"quorate/internal/host/boot"
+	"quorate/host/boot"
+	"quorate/ui/appliance/installer"
+	"quorate/ui/appliance/screen"
 )
 
 func main() {

@@ -13,7 +13,7 @@ import (
 
 	"quorate/csv"
 	"quorate/csv/csvpb"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // Options are the options of a client.

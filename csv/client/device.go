@@ -12,7 +12,7 @@ import (
 
 	"quorate/csv"
 	"quorate/csv/csvpb"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // ioPause is the delay before I/O is retried over a lost path.

@@ -4,7 +4,7 @@ import (
 	"syscall"
 
 	"quorate/csv"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // Start begins a read or an overwrite of a file, as a disk.Starter does. It returns false unless the transfer

@@ -14,7 +14,7 @@ import (
 
 	"quorate/csv"
 	"quorate/csv/volume"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // ErrStopped means that this coordinator no longer serves the volume.

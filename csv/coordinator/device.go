@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/csv/csvpb"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // maxDeviceIO limits a redirected read or write, in bytes. It fits the largest kernel request, extended to

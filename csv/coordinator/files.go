@@ -10,7 +10,7 @@ import (
 	"quorate/csv"
 	"quorate/csv/csvpb"
 	"quorate/csv/volume"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"quorate/csv/coordinator"
 	"quorate/csv/csvpb"
 	"quorate/csv/volume"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 var background = context.Background()

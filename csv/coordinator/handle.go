@@ -8,7 +8,7 @@ import (
 	"quorate/csv"
 	"quorate/csv/csvpb"
 	"quorate/csv/volume"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // errNoResponse ends a request without a response: either the client is gone, or it will resend the request

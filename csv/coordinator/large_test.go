@@ -15,7 +15,7 @@ import (
 	"quorate/csv/coordinator"
 	"quorate/csv/csvpb"
 	"quorate/csv/volume"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 func (p *peer) create(name string) uint64 {

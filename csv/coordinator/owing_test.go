@@ -12,7 +12,7 @@ import (
 	"quorate/csv/coordinator"
 	"quorate/csv/csvpb"
 	"quorate/csv/volume"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // peer is a passive client that never responds to recalls.

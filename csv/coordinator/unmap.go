@@ -9,7 +9,7 @@ import (
 
 	"quorate/csv"
 	"quorate/csv/volume"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 const (

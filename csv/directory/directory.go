@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
 )
 
 // metaDir is the subdirectory of a volume that holds Quorate's own files.

@@ -1,7 +1,7 @@
 // Package directory handles volumes that are directories on a third-party shared file system. It tests
 // whether several nodes really see the same directory, marks the directory, and monitors it from one node.
 //
-// cluster/node calls it to test a directory before it becomes a volume, and cluster/keeper to attach the
+// node/clusterd calls it to test a directory before it becomes a volume, and node/noded to attach the
 // volume. It does not mount the file system and is not in the data path. quorum/witness decides which file
 // systems are allowed (Shared).
 //

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
 )
 
 // leasesName is the file in metaDir that has the nodes' leases from this volume.

@@ -4,7 +4,7 @@
 //
 // It owns one file per volume, on an in-memory file system (under /run): the file must survive a process, but
 // not a power failure, which also stops the VMs. csv/mount and csv/client call it before they respond to the
-// kernel, and cluster/keeper passes the contents to the next noded. It never contacts the coordinator, and
+// kernel, and node/noded passes the contents to the next noded. It never contacts the coordinator, and
 // does not store inode leases: they are lost with the process, except those for unrecorded writes.
 //
 // The file is a list of 64-byte records, so that no record crosses a page boundary and a killed process

@@ -19,7 +19,7 @@ import (
 
 	"quorate/csv"
 	"quorate/csv/csvpb"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // Name is the name of the file that represents the LUN.

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 func must(t *testing.T, err error) {

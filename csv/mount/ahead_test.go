@@ -5,7 +5,7 @@ import (
 
 	"quorate/csv/csvpb"
 	"quorate/csv/volume"
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 )
 
 // TestPreallocatedSpaceIsFreed checks that a file keeps excess space only while it is open or if the space

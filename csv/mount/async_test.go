@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/disk"
-	"quorate/internal/testkit/wait"
+	"quorate/host/disk"
+	"quorate/test/kit/wait"
 )
 
 // pausedLUN is a disk.Starter whose transfers wait until resume is closed.

@@ -9,7 +9,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"quorate/csv/csvpb"
-	"quorate/internal/trash"
+	"quorate/host/files/trash"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // thin is a thin LUN that can report no space for writes that begin with "guest".

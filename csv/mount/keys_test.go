@@ -12,7 +12,7 @@ import (
 	"quorate/csv"
 	"quorate/csv/client"
 	"quorate/csv/csvpb"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // keyed is a rig whose nodes are fenced by removing their reservation keys, as with kernel block devices.

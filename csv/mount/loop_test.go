@@ -19,10 +19,10 @@ import (
 
 	"quorate/csv/lun"
 	"quorate/csv/mount"
-	"quorate/disk"
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
+	"quorate/host/disk"
 	"quorate/resources/filesystem"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 )
 
 // laggard is a disk that delays and counts writes of blocks that begin with "late".

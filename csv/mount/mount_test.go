@@ -17,7 +17,7 @@ import (
 
 	"quorate/csv"
 	"quorate/csv/csvpb"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 func run(t *testing.T, name string, args ...string) string {

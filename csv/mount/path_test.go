@@ -8,8 +8,8 @@ import (
 
 	"quorate/csv"
 	"quorate/csv/csvpb"
-	"quorate/disk"
-	"quorate/internal/testkit/wait"
+	"quorate/host/disk"
+	"quorate/test/kit/wait"
 )
 
 // wire is a node's path to a LUN. It can be cut, and can drop the responses to writes that then take effect

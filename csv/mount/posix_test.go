@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 )
 
 // skippedSuites test features that Linux does not have.

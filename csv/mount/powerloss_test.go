@@ -12,7 +12,7 @@ import (
 	"quorate/csv"
 	"quorate/csv/client"
 	"quorate/csv/handover"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // world is a LUN with a volatile cache that injects crashes between I/Os.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"quorate/csv/volume"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // paused is a device whose writes wait while hold is set.

@@ -21,7 +21,7 @@ import (
 	"quorate/csv/coordinator"
 	"quorate/csv/mount"
 	"quorate/csv/volume"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // rig is a volume with nodes in one process.

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // server reads the kernel's requests and writes the responses; go-fuse decodes and encodes them.

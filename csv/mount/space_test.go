@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 )
 
 // TestAppend has two nodes append lines to a file that both keep open, and checks that each line appears

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // Offsets in a request with a fuse_read_in or a fuse_write_in, which have the same layout, and the size of

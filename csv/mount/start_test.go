@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // starter is a disk.Starter that counts transfers, and can fail the next transfer.

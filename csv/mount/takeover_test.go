@@ -15,7 +15,7 @@ import (
 
 	"quorate/csv"
 	"quorate/csv/csvpb"
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 )
 
 // regular is S_IFREG with permissions.

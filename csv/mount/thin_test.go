@@ -9,7 +9,7 @@ import (
 
 	"quorate/csv/csvpb"
 	"quorate/csv/volume"
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 )
 
 // openSparse creates and opens a sparse file of the given size.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 )
 
 // TestWriteToAFullVolumeWaitsForTheTrash simulates clusterd on another node, which deletes a trash entry when

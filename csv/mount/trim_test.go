@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/csv/lun"
-	"quorate/disk"
-	"quorate/internal/testkit/wait"
+	"quorate/host/disk"
+	"quorate/test/kit/wait"
 )
 
 // BenchmarkTrim measures how a VM's trim affects its own writes: their mean and worst latency while the rest

@@ -10,7 +10,7 @@ import (
 	"quorate/csv/csvpb"
 	"quorate/csv/handover"
 	"quorate/csv/volume"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 const (

@@ -3,7 +3,7 @@ package mount
 import (
 	"quorate/csv"
 	"quorate/csv/csvpb"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // Volume is the file system that a mount presents; csv/client implements it. Errors wrap the errno for the

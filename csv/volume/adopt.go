@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // Inspect loads a volume that is not in use, including its journal, without writing. The result supports

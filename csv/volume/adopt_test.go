@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // TestCrashWhileAdopting cuts the power between any two I/Os. The volume must keep its contents under either

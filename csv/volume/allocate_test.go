@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // sparseFile returns a new volume with a sparse file of the given number of blocks.

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // checkClean fails the test if Check reports any finding.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // backwards is a Parallel that runs its calls in the reverse order.

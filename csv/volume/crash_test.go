@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 var errPower = errors.New("power lost")

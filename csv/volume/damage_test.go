@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // TestDamage flips bytes in the metadata. Open must return either the original contents or an error, and must

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // ErrNotGrown means that a LUN is not larger than its volume.

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 const grownSize = MinSize + 4<<20

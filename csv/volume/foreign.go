@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // ErrForeign means that a LUN contains foreign data.

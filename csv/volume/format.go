@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"syscall"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // FormatOptions describe the volume to create.

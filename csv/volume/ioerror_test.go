@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // TestEveryIOErrorIsReported fails each LUN operation in turn, before and after it is executed. The caller

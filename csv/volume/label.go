@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // Limits of the format.

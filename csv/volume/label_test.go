@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // zap overwrites a copy of the label.

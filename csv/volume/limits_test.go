@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // sparse is a device of the maximum volume size. Unwritten blocks read as zeros.

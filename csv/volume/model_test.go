@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // model is the expected content of a volume. It maps paths to bytes; nil means a directory. An extended

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // opened returns a new, open volume.

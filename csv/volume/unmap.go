@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"quorate/csv"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 const (

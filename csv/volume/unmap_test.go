@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"quorate/csv"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // versionAt returns the version in a copy of the label, or 0 if the copy is damaged.

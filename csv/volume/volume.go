@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // ErrSuperseded means that a coordinator with a later epoch has opened the volume.

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"quorate/internal/sizetext"
 )
 
 // Definition is what the catalogue says about one code.
@@ -161,7 +159,7 @@ func valueOf(declared Type, x any) (v Value, english string) {
 	case declared == typeMiB:
 		v.Type, v.Number = TypeSize, v.Number<<20
 	case declared == TypeSize && v.Type == TypeNumber:
-		v.Type, v.Text = TypeSize, sizetext.Of(v.Number)
+		v.Type, v.Text = TypeSize, SizeText(v.Number)
 	case declared != "" && v.Type == TypeText:
 		v.Type = declared
 	}

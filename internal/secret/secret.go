@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"quorate/internal/bounded"
-	"quorate/internal/edited"
+	"quorate/internal/input/edited"
 )
 
 // ReadFile returns the secret in a file, or "" if the file is empty. It does not block on a pipe without a

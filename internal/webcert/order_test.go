@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"quorate/internal/testkit/pebble"
+	"quorate/test/kit/pebble"
 )
 
 func TestObtainWithServer(t *testing.T) {

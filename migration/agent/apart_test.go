@@ -15,10 +15,10 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/migration/agent"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 )
 
 // apartEnv is the environment variable with the configuration of TestAgentApart.

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 // movedSuffix is the part of a block node's name that a storage move has added. The node of the

@@ -6,13 +6,13 @@ import (
 	"path/filepath"
 	"testing"
 
-	"quorate/internal/qmp"
-	"quorate/internal/testkit/skip"
+	"quorate/host/qemu/qmp"
 	"quorate/migration"
 	"quorate/protection"
 	"quorate/protection/capture"
 	"quorate/protection/store"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/guest"
 )
 

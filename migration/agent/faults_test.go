@@ -9,10 +9,10 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/internal/qmp"
-	"quorate/internal/testkit/skip"
+	"quorate/host/qemu/qmp"
 	"quorate/migration"
 	"quorate/migration/agent"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/guest"
 )
 

@@ -19,12 +19,12 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/qmp"
-	"quorate/internal/testkit/wait"
+	"quorate/host/qemu/qmp"
 	"quorate/migration"
 	"quorate/migration/agent"
 	"quorate/migration/migrationpb"
 	"quorate/resources/vm"
+	"quorate/test/kit/wait"
 	"quorate/test/lab/guest"
 
 	"go.uber.org/goleak"

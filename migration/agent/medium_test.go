@@ -5,10 +5,10 @@ import (
 	"path/filepath"
 	"testing"
 
-	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/migration/agent"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/guest"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/skip"
 	"quorate/migration"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/guest"
 )
 

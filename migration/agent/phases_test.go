@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/migration/agent"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/guest"
 )
 

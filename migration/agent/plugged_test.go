@@ -4,11 +4,11 @@ import (
 	"slices"
 	"testing"
 
-	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/migration/agent"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/guest"
 )
 

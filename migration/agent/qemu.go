@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 	"quorate/migration"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 	"quorate/migration"
 )
 

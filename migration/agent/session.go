@@ -10,10 +10,10 @@ import (
 
 	"go.uber.org/zap"
 
+	"quorate/host/files/socket"
+	"quorate/host/qemu/qmp"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
-	"quorate/internal/qmp"
-	"quorate/internal/socket"
 	"quorate/migration"
 	"quorate/migration/migrationpb"
 )

@@ -11,9 +11,9 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	"quorate/host/qemu/qmp"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
-	"quorate/internal/qmp"
 	"quorate/migration"
 	"quorate/migration/migrationpb"
 )

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/migration/agent"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/guest"
 )
 

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/migration/agent"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/guest"
 )
 

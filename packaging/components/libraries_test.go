@@ -24,7 +24,7 @@ func TestDebianPackages(t *testing.T) {
 }
 
 func TestToolsOfTheConsoleAreNoComponents(t *testing.T) {
-	got, err := npmPackages("../../cluster/console/web/package-lock.json")
+	got, err := npmPackages("../../node/web/tools/package-lock.json")
 	has := func(purl string) bool {
 		return slices.ContainsFunc(got, func(c cdx.Component) bool { return strings.HasPrefix(c.PackageURL, purl) })
 	}

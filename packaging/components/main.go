@@ -101,7 +101,7 @@ func (r release) contents(name string) ([]cdx.Component, error) {
 
 func (r release) serverContents() ([]cdx.Component, error) {
 	modules, modulesErr := goModules(r.programs, "clusterd", "noded", "clusterctl")
-	scripts, scriptsErr := npmPackages("cluster/console/web/package-lock.json")
+	scripts, scriptsErr := npmPackages("node/web/tools/package-lock.json")
 	// No package manager records these. packaging/files installs their notices.
 	others := []cdx.Component{
 		library("deb/debian", "libiscsi-dev", r.libiscsi, spdxLicenses("LGPL-2.1-or-later")),

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 	"quorate/protection"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 // Names of block nodes. Notes are nodes without content.

@@ -9,9 +9,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"quorate/internal/qmp"
-	"quorate/internal/socket"
-	"quorate/internal/tempdir"
+	"quorate/host/files/socket"
+	"quorate/host/files/tempdir"
+	"quorate/host/qemu/qmp"
 	"quorate/protection"
 	"quorate/protection/capture/nbd"
 

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"quorate/internal/qga"
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qga"
+	"quorate/host/qemu/qmp"
 )
 
 // Timeouts for the guest agent.

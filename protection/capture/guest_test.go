@@ -14,13 +14,13 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/qga"
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
+	"quorate/host/qemu/qga"
 	"quorate/protection"
 	"quorate/protection/capture"
 	"quorate/resources/vm"
 	"quorate/resources/vm/swtpm"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 	"quorate/test/lab/minivm"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 // Red Hat builds QEMU without the drivers copy-before-write and snapshot-access (block_drivers_rw_list in

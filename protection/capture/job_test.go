@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/wait"
 	"quorate/protection"
 	"quorate/protection/capture"
 	"quorate/resources/vm"
+	"quorate/test/kit/wait"
 
 	"golang.org/x/sys/unix"
 )

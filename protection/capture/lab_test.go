@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 	"quorate/protection"
 	"quorate/protection/capture"
 	"quorate/protection/store"

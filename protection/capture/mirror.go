@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 // During a storage move, QEMU inserts the mirror job's filter node between a disk's device and its top node.

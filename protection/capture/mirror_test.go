@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/wait"
 	"quorate/protection"
 	"quorate/resources/vm"
+	"quorate/test/kit/wait"
 )
 
 // startMirror begins a storage move, and returns its directory.

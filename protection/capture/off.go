@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"quorate/internal/child"
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
+	"quorate/host/system/child"
 	"quorate/protection"
 
 	"golang.org/x/sys/unix"

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 	"quorate/protection"
 	"quorate/protection/capture/nbd"
 )

@@ -14,12 +14,12 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/qmp"
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
+	"quorate/host/qemu/qmp"
 	"quorate/protection"
 	"quorate/protection/capture"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 
 	"golang.org/x/sys/unix"
 )

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"quorate/internal/beneath"
-	"quorate/internal/qmp"
-	"quorate/internal/trash"
+	"quorate/host/files/beneath"
+	"quorate/host/files/trash"
+	"quorate/host/qemu/qmp"
 	"quorate/protection"
 	"quorate/protection/capture/nbd"
 	"quorate/protection/store/qcow2"

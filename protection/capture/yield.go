@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 // A backup competes with its guest for the storage, the CPUs and QEMU. So it reads in turns with pauses between them, and

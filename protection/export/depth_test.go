@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/wait"
 	"quorate/protection"
+	"quorate/test/kit/wait"
 )
 
 // gathering is a disk whose reads return only when a number of them have been in progress at once.

@@ -22,7 +22,7 @@ import (
 	"strings"
 	"time"
 
-	"quorate/internal/child"
+	"quorate/host/system/child"
 	"quorate/internal/secret"
 )
 

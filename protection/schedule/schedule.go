@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"quorate/internal/catalog"
-	"quorate/internal/quantity"
+	"quorate/internal/input/quantity"
 )
 
 const day = 24 * time.Hour

@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"quorate/internal/testkit/skip"
 	"quorate/protection/rclone"
 	"quorate/protection/store"
+	"quorate/test/kit/skip"
 
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"quorate/internal/edited"
+	"quorate/internal/input/edited"
 	"quorate/protection"
 
 	"golang.org/x/sys/unix"

@@ -10,8 +10,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"quorate/internal/beneath"
-	"quorate/internal/durable"
+	"quorate/host/files/beneath"
+	"quorate/host/files/durable"
 	"quorate/protection"
 	"quorate/protection/store/qcow2"
 )

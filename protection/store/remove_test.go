@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/skip"
 	"quorate/protection/store"
+	"quorate/test/kit/skip"
 )
 
 // chain writes four restore points; the disk grows before the last one.

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/wait"
 	"quorate/protection"
 	"quorate/protection/store"
+	"quorate/test/kit/wait"
 
 	"golang.org/x/sys/unix"
 )

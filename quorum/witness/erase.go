@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"quorate/disk"
+	"quorate/host/disk"
 	"quorate/quorum"
 )
 

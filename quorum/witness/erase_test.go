@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"quorate/disk"
+	"quorate/host/disk"
 	"quorate/quorum"
 )
 

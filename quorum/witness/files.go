@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // Files is the file system of a share, as one node has it mounted. A simulator replaces it. Each

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"quorate/internal/mounttable"
+	"quorate/host/mounts/mounttable"
 )
 
 // ErrUnguarded means that a directory is on a file system that is not suitable for a witness: a

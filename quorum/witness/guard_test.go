@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/mounttable"
+	"quorate/host/mounts/mounttable"
 )
 
 // TestGuardedAcceptsOnlySafeFileSystems checks that each unsuitable mount is refused with its reason.

@@ -13,8 +13,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"quorate/disk"
-	"quorate/disk/journal"
+	"quorate/host/disk"
+	"quorate/host/disk/journal"
 	"quorate/quorum"
 )
 

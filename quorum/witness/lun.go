@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"quorate/disk"
+	"quorate/host/disk"
 	"quorate/quorum"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/disk"
-	"quorate/disk/file"
-	"quorate/internal/beneath"
+	"quorate/host/disk"
+	"quorate/host/disk/file"
+	"quorate/host/files/beneath"
 )
 
 // mounted is a share that is mounted on this server.

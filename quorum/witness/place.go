@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"quorate/disk"
-	"quorate/disk/journal"
+	"quorate/host/disk"
+	"quorate/host/disk/journal"
 	"quorate/internal/mutant"
 	"quorate/quorum"
 )

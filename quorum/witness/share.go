@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"quorate/disk"
-	"quorate/disk/journal"
-	"quorate/internal/mounttable"
+	"quorate/host/disk"
+	"quorate/host/disk/journal"
+	"quorate/host/mounts/mounttable"
 	"quorate/internal/mutant"
 	"quorate/quorum"
 )

@@ -17,10 +17,10 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"go.uber.org/zap"
 
-	"quorate/disk"
-	"quorate/disk/journal"
-	"quorate/internal/testkit/wait"
+	"quorate/host/disk"
+	"quorate/host/disk/journal"
 	"quorate/quorum"
+	"quorate/test/kit/wait"
 )
 
 // export is a fake file server with NFSv4 lock semantics: a client whose lease has expired keeps its lock

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"quorate/disk"
-	"quorate/disk/iscsi"
+	"quorate/host/disk"
+	"quorate/host/disk/iscsi"
 	"quorate/quorum"
 	"quorate/test/lab/tgt"
 	"quorate/test/lab/tgt/tgttest"

@@ -4,9 +4,9 @@
 // succeeded. The other nodes read the block, and take over from a host whose counter stops (package quorum
 // decides when).
 //
-// cluster/node calls it, and provides the place and the voter. It knows nothing of raft.
+// node/clusterd calls it, and provides the place and the voter. It knows nothing of raft.
 //
-// Layout: a label at offset 0, the heartbeat block at 4096. On a LUN the voter's log (disk/journal) begins at
+// Layout: a label at offset 0, the heartbeat block at 4096. On a LUN the voter's log (host/disk/journal) begins at
 // 1 MiB; on a share each generation has a file.
 //
 // Caveats: the log is read only after the old host can no longer change it. Each takeover has its own
@@ -22,8 +22,8 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"quorate/disk"
-	"quorate/disk/journal"
+	"quorate/host/disk"
+	"quorate/host/disk/journal"
 	"quorate/quorum"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/mounttable"
+	"quorate/host/mounts/mounttable"
 )
 
 // mountAt returns the entry of the mount table for a mount point. The test's end unmounts it.

@@ -29,10 +29,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/disk"
-	"quorate/internal/beneath"
-	"quorate/internal/child"
-	"quorate/internal/mounttable"
+	"quorate/host/disk"
+	"quorate/host/files/beneath"
+	"quorate/host/mounts/mounttable"
+	"quorate/host/system/child"
 )
 
 // Filesystem is a file system in an image, with its mount point.

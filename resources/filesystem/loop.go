@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
 )
 
 // loopTries is how often another loop device is requested if some other process takes it first.

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
-	"quorate/internal/mounttable"
+	"quorate/host/files/beneath"
+	"quorate/host/mounts/mounttable"
 )
 
 // mount is an entry of the mount table.

@@ -3,7 +3,7 @@ package media
 import (
 	"io"
 
-	"quorate/internal/image"
+	"quorate/host/image"
 )
 
 // Kinds of media besides the names of image formats.

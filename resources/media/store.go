@@ -21,7 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
 	"quorate/internal/catalog"
 )
 

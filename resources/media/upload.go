@@ -14,10 +14,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
+	"quorate/host/files/trash"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
-	"quorate/internal/trash"
 )
 
 const (

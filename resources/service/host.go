@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/mounttable"
+	"quorate/host/mounts/mounttable"
 )
 
 // cgroupName is the name below the cgroups' mount point.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"quorate/internal/durable"
+	"quorate/host/files/durable"
 )
 
 // A group's unit needs a permit to run: a file that clusterd creates before it asks systemd to start the

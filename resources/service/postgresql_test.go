@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 )
 
 // TestPostgreSQLRunsAsDocumentedWithServer runs the commands from docs/groups.md, with a private directory and port,

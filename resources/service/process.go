@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"quorate/internal/child"
+	"quorate/host/system/child"
 	"quorate/internal/secret"
 )
 

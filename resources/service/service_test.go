@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 )
 
 // newHost returns a Host with private, real cgroups.

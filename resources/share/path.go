@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"os"
 
-	"quorate/internal/beneath"
-	"quorate/internal/mounttable"
+	"quorate/host/files/beneath"
+	"quorate/host/mounts/mounttable"
 )
 
 func makeDir(path string) (*os.File, error) { return beneath.MakeDir(path, 0o755) }

@@ -25,8 +25,8 @@ import (
 	"strings"
 	"time"
 
-	"quorate/internal/beneath"
-	"quorate/internal/mounttable"
+	"quorate/host/files/beneath"
+	"quorate/host/mounts/mounttable"
 )
 
 // Server is the NFS server of a node.

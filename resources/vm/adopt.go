@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"quorate/internal/vmsetting"
-	"quorate/resources/vm/appliance"
+	"quorate/resources/vm/foreign"
+	"quorate/resources/vm/vmsetting"
 )
 
 // Adopt converts another program's description of a VM to settings, and lists what cannot be imported. NICs
@@ -18,13 +18,13 @@ import (
 // The VM must boot unchanged, so it gets virtio devices only where it had them: the guest may lack the
 // drivers. Otherwise disks are on SATA, as far as there are free ports, and NICs are E1000E, for which
 // Windows and Linux have drivers.
-func Adopt(m appliance.Machine) (Settings, []string) {
+func Adopt(m foreign.Machine) (Settings, []string) {
 	var first []string // what can keep the guest from its data or its network
 	left := slices.Clone(m.Left)
 	s := Settings{
 		Name: m.Name, UUID: m.UUID, MachineType: DefaultMachineType, CPUModel: ClusterCPU,
 		MemoryMiB: m.MemoryMiB, CPUs: max(1, m.CPUs), Sockets: m.Sockets,
-		OS: m.System, HyperV: m.System == appliance.Windows, TPM: m.TPM, SecureBoot: m.UEFI && m.SecureBoot,
+		OS: m.System, HyperV: m.System == foreign.Windows, TPM: m.TPM, SecureBoot: m.UEFI && m.SecureBoot,
 		Description: strings.ToValidUTF8(m.Description[:min(len(m.Description), vmsetting.MaxDescription)], ""), Boot: m.Boot,
 	}
 	if len(m.Description) > vmsetting.MaxDescription {

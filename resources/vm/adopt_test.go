@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"quorate/resources/vm/appliance"
+	"quorate/resources/vm/foreign"
 )
 
 // withFlash adds the disk that a VM with UEFI gets when it is created.
@@ -23,15 +23,15 @@ func withFlash(s Settings) Settings {
 // the guest may lack a driver.
 func TestImportedVMKeepsItsHardware(t *testing.T) {
 	const id = "383dfa46-222f-4ef5-b3d6-e6c78e54d6e4"
-	m := appliance.Machine{
-		Name: "sql", UUID: id, MemoryMiB: 4096, CPUs: 4, Sockets: 2, System: appliance.Windows, UEFI: true, SecureBoot: true, TPM: true,
+	m := foreign.Machine{
+		Name: "sql", UUID: id, MemoryMiB: 4096, CPUs: 4, Sockets: 2, System: foreign.Windows, UEFI: true, SecureBoot: true, TPM: true,
 		LocalClock: true, Description: strings.Repeat("ж", 3000),
-		Cards: []appliance.Card{
+		Cards: []foreign.Card{
 			{Network: "VM Network", MAC: "005056010203"},
 			{Network: "b", MAC: "00-50-56-01-02-03", VirtIO: true, VLAN: 42},
 			{Network: "c", MAC: "FFFFFFFFFFFF"},
 		},
-		Disks: []appliance.Disk{{File: "a", Size: 5000}, {File: "b", Bus: "virtio"}, {File: "c", Bus: "scsi"}, {}, {}, {}, {}},
+		Disks: []foreign.Disk{{File: "a", Size: 5000}, {File: "b", Bus: "virtio"}, {File: "c", Bus: "scsi"}, {}, {}, {}, {}},
 		Left:  []string{"a parallel port"},
 	}
 	s, left := Adopt(m)
@@ -68,15 +68,15 @@ func TestEveryDescriptionBecomesAMachine(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, seed))
 	buses := []string{"", "virtio", "scsi"}
 	for range 1000 {
-		m := appliance.Machine{
+		m := foreign.Machine{
 			Name: "m", UUID: "?", MemoryMiB: 16 + r.Int64N(1<<20), CPUs: r.IntN(64), System: []string{"", "linux", "windows", "other"}[r.IntN(4)],
 			UEFI: r.IntN(2) == 0, SecureBoot: r.IntN(2) == 0,
 		}
 		for range 1 + r.IntN(maxDisks-1) { // plus one disk for the firmware's variables
-			m.Disks = append(m.Disks, appliance.Disk{Bus: buses[r.IntN(3)]})
+			m.Disks = append(m.Disks, foreign.Disk{Bus: buses[r.IntN(3)]})
 		}
 		for range r.IntN(20) {
-			m.Cards = append(m.Cards, appliance.Card{Network: "n", VirtIO: r.IntN(2) == 0})
+			m.Cards = append(m.Cards, foreign.Card{Network: "n", VirtIO: r.IntN(2) == 0})
 		}
 		s, left := Adopt(m)
 		if err := withFlash(s).withMACs().Validate(); err != nil || len(s.Networks) < len(m.Cards) && len(left) == 0 {

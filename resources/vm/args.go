@@ -6,10 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"quorate/internal/qemudisk"
+	"quorate/resources/vm/cpumodel"
 	"quorate/resources/vm/firmware"
 	"quorate/resources/vm/hostfile"
-	"quorate/resources/vm/internal/cpumodel"
 
 	"golang.org/x/sys/unix"
 )
@@ -118,7 +117,7 @@ func (v invocation) diskAccess(format string) (flags int, aio, direct string) {
 	if v.inMemory { // tmpfs refuses O_DIRECT before Linux 6.6 (shmem_file_open in mm/shmem.c)
 		return unix.O_RDWR, "threads", "off"
 	}
-	return diskFlags, qemudisk.AIOFor(format), "on"
+	return diskFlags, AIOFor(format), "on"
 }
 
 // diskArgs returns the options for the disks. Disks bypass the host's cache, and are locked against a second
@@ -163,7 +162,7 @@ func layerArgs(files *passedFiles, disk string, all []layer) (a []string, base s
 		id := fmt.Sprintf("%s-b%d", disk, i+1)
 		path, set := files.set(id, l.path, unix.O_RDONLY|unix.O_DIRECT)
 		a = append(append(a, set...),
-			"-blockdev", fmt.Sprintf("driver=file,node-name=%s-file,read-only=on,aio=%s,cache.direct=on,filename=%s", id, qemudisk.AIO, path),
+			"-blockdev", fmt.Sprintf("driver=file,node-name=%s-file,read-only=on,aio=%s,cache.direct=on,filename=%s", id, AIO, path),
 			"-blockdev", fmt.Sprintf("driver=%s,node-name=%s,read-only=on,file=%s-file,cache.direct=on%s", l.format, id, id, base))
 		base = ",backing=" + id
 	}

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 // An attached disk exists only in the VM's process, and not in its settings. It is on USB or SCSI, from which QEMU removes a device

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 const (

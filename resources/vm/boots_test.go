@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
-	"quorate/resources/vm/appliance"
+	"quorate/resources/vm/foreign"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 	"quorate/test/lab/guest"
 )
 
@@ -33,7 +33,7 @@ func TestImportedMachineBoots(t *testing.T) {
 	}
 	defer file.Close()
 	root := t.TempDir()
-	s, _ := vm.Adopt(appliance.Machine{Name: "web", MemoryMiB: 192, Disks: []appliance.Disk{{File: "guest.vmdk"}}})
+	s, _ := vm.Adopt(foreign.Machine{Name: "web", MemoryMiB: 192, Disks: []foreign.Disk{{File: "guest.vmdk"}}})
 	s.CPUModel = vm.DefaultCPUModel
 	if s, err = vm.Import(t.Context(), root, s, []vm.Image{{Name: path, File: file}}, nil); err != nil {
 		t.Fatal(err)

@@ -1,6 +1,6 @@
 package vm
 
-import "quorate/internal/netbridge"
+import "quorate/host/network/netbridge"
 
 // Bridge is a bridge of this node to which taps can be connected.
 type Bridge struct {

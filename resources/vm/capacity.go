@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"quorate/internal/catalog"
-	"quorate/internal/vmsetting"
-	"quorate/resources/vm/internal/cpumodel"
+	"quorate/resources/vm/cpumodel"
+	"quorate/resources/vm/vmsetting"
 )
 
 const (

@@ -14,9 +14,9 @@ import (
 	"go.yaml.in/yaml/v4"
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
 	"quorate/internal/catalog"
-	"quorate/internal/edited"
+	"quorate/internal/input/edited"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/swtpm"
 )

@@ -10,8 +10,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"quorate/internal/beneath"
-	"quorate/internal/sparse"
+	"quorate/host/files/beneath"
+	"quorate/host/files/sparse"
 )
 
 // relocateDisks gives each annexed disk a path of its own in the clone's settings: in a new annex, or in the clone's directory.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/image"
+	"quorate/host/image"
 )
 
 func qemuImg(t *testing.T, args ...string) {

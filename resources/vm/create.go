@@ -13,7 +13,7 @@ import (
 	"github.com/google/uuid"
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
 	"quorate/internal/catalog"
 	"quorate/resources/vm/qemuimg"
 )

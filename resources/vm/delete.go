@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"quorate/internal/durable"
+	"quorate/host/files/durable"
 )
 
 // deletedFolder matches the name that a deleted VM's directory has until all its files are removed.

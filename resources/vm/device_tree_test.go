@@ -20,11 +20,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/vishvananda/netlink"
 
-	"quorate/internal/qmp"
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 )
 
 // hotVM is a running VM without a system, to which a test makes changes.

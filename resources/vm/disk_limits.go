@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"quorate/host/qemu/qmp"
 	"quorate/internal/catalog"
-	"quorate/internal/qmp"
 	"quorate/resources/vm/hostfile"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
+	"quorate/host/files/treecopy"
+	"quorate/host/qemu/qmp"
 	"quorate/internal/catalog"
-	"quorate/internal/qmp"
-	"quorate/internal/treecopy"
 )
 
 // DiskMove describes the move of one disk of the VM in Folder to another volume. The disk is copied to a hidden file, which gets its

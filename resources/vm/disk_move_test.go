@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"testing"
 
-	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
+	"quorate/test/kit/wait"
 )
 
 func wantNoErrors(t *testing.T, errs ...error) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/durable"
+	"quorate/host/files/durable"
 	"quorate/resources/vm/firmware"
 )
 

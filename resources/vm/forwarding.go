@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"quorate/internal/netbridge"
+	"quorate/host/network/netbridge"
 )
 
 // Intervals at which AnnounceWhenForwarding polls the bridges: while one uses STP, and otherwise or after an

@@ -4,15 +4,15 @@ import (
 	"cmp"
 	"time"
 
-	"quorate/internal/vmwords"
+	"quorate/resources/vm/vmsetting"
 )
 
 // FreezeModes are the values of Settings.Freeze. The first one is the default.
-var FreezeModes = vmwords.FreezeModes
+var FreezeModes = vmsetting.FreezeModes
 
 const (
-	freezeAlways = vmwords.FreezeAlways
-	freezeNever  = vmwords.FreezeNever
+	freezeAlways = vmsetting.FreezeAlways
+	freezeNever  = vmsetting.FreezeNever
 )
 
 // defaultFreezeEvery is the default of Settings.FreezeEvery.

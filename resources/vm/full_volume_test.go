@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"quorate/internal/fullfs"
-	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
+	"quorate/test/kit/fullfs"
+	"quorate/test/kit/wait"
 )
 
 // writesAtBoot is a boot sector that writes itself to the sector 2048 of its disk, and halts.

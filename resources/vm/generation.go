@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 	"go.yaml.in/yaml/v4"
 
-	"quorate/internal/durable"
+	"quorate/host/files/durable"
 	"quorate/resources/vm/hostfile"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"quorate/host/image/qcow2header"
 	"quorate/internal/catalog"
-	"quorate/internal/qcow2header"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/qemuimg"
 )

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/qga"
-	"quorate/internal/testkit/wait"
+	"quorate/host/qemu/qga"
 	"quorate/resources/vm"
+	"quorate/test/kit/wait"
 )
 
 // TestGuestAgentIsReached checks that the agent of a real guest responds and runs commands, that a hung agent

@@ -15,8 +15,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 
-	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
+	"quorate/test/kit/wait"
 )
 
 // reading is the environment variable with the file that the child process reads. A device is read

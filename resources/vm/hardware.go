@@ -11,39 +11,38 @@ import (
 
 	"quorate/internal/catalog"
 	"quorate/internal/message"
-	"quorate/internal/vmsetting"
-	"quorate/internal/vmwords"
 	"quorate/resources"
 	"quorate/resources/vm/firmware"
 	"quorate/resources/vm/swtpm"
+	"quorate/resources/vm/vmsetting"
 )
 
 // Values of the settings that describe a VM's hardware. The first one of each list is the
 // default of an empty setting.
 var (
-	Systems      = vmwords.Systems
-	Firmwares    = vmwords.Firmwares
-	Clocks       = vmwords.Clocks
-	DiskBuses    = vmwords.DiskBuses
-	CardModels   = vmwords.CardModels
-	BootOrders   = vmwords.BootOrders
-	ShutdownActs = vmwords.ShutdownActs
+	Systems      = vmsetting.Systems
+	Firmwares    = vmsetting.Firmwares
+	Clocks       = vmsetting.Clocks
+	DiskBuses    = vmsetting.DiskBuses
+	CardModels   = vmsetting.CardModels
+	BootOrders   = vmsetting.BootOrders
+	ShutdownActs = vmsetting.ShutdownActs
 )
 
 // Values with a meaning for this package.
 const (
-	BIOS       = vmwords.BIOS
-	UEFI       = vmwords.UEFI
-	LocalClock = vmwords.LocalClock
-	VirtIO     = vmwords.VirtIO
-	SCSI       = vmwords.SCSI
-	SATA       = vmwords.SATA
+	BIOS       = vmsetting.BIOS
+	UEFI       = vmsetting.UEFI
+	LocalClock = vmsetting.LocalClock
+	VirtIO     = vmsetting.VirtIO
+	SCSI       = vmsetting.SCSI
+	SATA       = vmsetting.SATA
 	Flash      = "flash" // the memory of the firmware, for its variables
-	E1000E     = vmwords.E1000E
-	StayOff    = vmwords.StayOff
+	E1000E     = vmsetting.E1000E
+	StayOff    = vmsetting.StayOff
 	// BootCD and BootNetwork are the devices that a VM can boot from before its disk.
-	BootCD      = vmwords.BootCD
-	BootNetwork = vmwords.BootNetwork
+	BootCD      = vmsetting.BootCD
+	BootNetwork = vmsetting.BootNetwork
 )
 
 // Number of slots per bus. NICs and virtio disks share the PCI slots.

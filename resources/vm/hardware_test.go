@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 	"quorate/test/lab/minivm"
 
 	"github.com/vishvananda/netlink"

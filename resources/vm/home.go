@@ -14,10 +14,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
-	"quorate/internal/durable"
-	"quorate/internal/trash"
-	"quorate/internal/treecopy"
+	"quorate/host/files/beneath"
+	"quorate/host/files/durable"
+	"quorate/host/files/trash"
+	"quorate/host/files/treecopy"
 	"quorate/resources/vm/qemuimg"
 )
 

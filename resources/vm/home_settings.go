@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"quorate/internal/durable"
+	"quorate/host/files/durable"
 )
 
 // CopySettings copies the VM's settings file to the new directory again. The settings may be changed while the disks are being copied.

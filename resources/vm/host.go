@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"quorate/resources/vm/internal/scope"
+	"quorate/resources/vm/scope"
 )
 
 // Accel is the QEMU accelerator that executes a VM's vCPUs.

@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/qmp"
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 	"quorate/test/lab/guest"
 
 	"go.uber.org/goleak"

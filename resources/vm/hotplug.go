@@ -10,8 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"quorate/internal/qemudisk"
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 // How long a guest may take to release a device, and how often this is checked. A Linux guest takes up to 8
@@ -326,7 +325,7 @@ func (m *Machine) openLayer(ctx context.Context, q *qmp.Monitor, node, path stri
 	file, err := m.passFile(ctx, q, node, path, files, diskFlags)
 	if err == nil {
 		err = q.BlockdevAdd(ctx, map[string]any{
-			"driver": "file", "node-name": node + "-file", "aio": qemudisk.AIOFor(format), "locking": "on", "cache": direct, "discard": "unmap",
+			"driver": "file", "node-name": node + "-file", "aio": AIOFor(format), "locking": "on", "cache": direct, "discard": "unmap",
 			"filename": file,
 		})
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 // withAdded returns the settings with the added vCPUs and DIMMs that QEMU has. The record may list more: it is written before a

@@ -7,8 +7,8 @@ import (
 	"os"
 	"slices"
 
-	"quorate/internal/netbridge"
-	"quorate/internal/qmp"
+	"quorate/host/network/netbridge"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/tap"
 )

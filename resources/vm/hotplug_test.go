@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/qga"
-	"quorate/internal/testkit/wait"
+	"quorate/host/qemu/qga"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
+	"quorate/test/kit/wait"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"

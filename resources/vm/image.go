@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/qemuimg"
 )

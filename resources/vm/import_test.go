@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"quorate/internal/image"
+	"quorate/host/image"
 )
 
 // imported returns the settings of a VM with the given number of disks.

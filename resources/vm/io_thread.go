@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"quorate/internal/qemucaps"
+	"quorate/host/qemu/qemucaps"
 )
 
 // An I/O thread is not the default, because QEMU 11.1 can lose an interrupt of such a disk when the VM is paused, as for a checkpoint

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"quorate/internal/beneath"
-	"quorate/internal/qcow2header"
+	"quorate/host/files/beneath"
+	"quorate/host/image/qcow2header"
 	"quorate/resources/vm/qemuimg"
 )
 

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"quorate/internal/qmp"
-	"quorate/internal/socket"
+	"quorate/host/files/socket"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm/process"
 
 	"go.uber.org/zap"

@@ -11,8 +11,8 @@ import (
 	"go.yaml.in/yaml/v4"
 	"golang.org/x/sys/unix"
 
+	"quorate/host/qemu/qmp"
 	"quorate/internal/catalog"
-	"quorate/internal/qmp"
 )
 
 // Timeout and poll interval for the guest's release of an ISO image.

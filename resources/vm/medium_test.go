@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 
 	"github.com/google/uuid"
 )

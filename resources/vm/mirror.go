@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm/hostfile"
 )
 

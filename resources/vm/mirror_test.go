@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 )
 
 // home makes a directory for the running VM elsewhere, with blank disks.

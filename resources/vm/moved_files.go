@@ -16,11 +16,11 @@ import (
 	"go.yaml.in/yaml/v4"
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
+	"quorate/host/files/durable"
+	"quorate/host/qemu/qmp"
 	"quorate/internal/bounded"
 	"quorate/internal/catalog"
-	"quorate/internal/durable"
-	"quorate/internal/qmp"
 	"quorate/resources/vm/hostfile"
 )
 

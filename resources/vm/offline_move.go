@@ -7,9 +7,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
+	"quorate/host/files/treecopy"
 	"quorate/internal/catalog"
-	"quorate/internal/treecopy"
 )
 
 // The database does not know a template, or a VM that is not highly available, so the volumes alone say where it is. Its copy gets its

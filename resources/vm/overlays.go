@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
-	"quorate/internal/qmp"
+	"quorate/host/files/beneath"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm/hostfile"
 )
 

@@ -11,10 +11,10 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/internal/qmp"
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 	"quorate/test/lab/guest"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"testing"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 // TestDisksAreMeasuredByTheirNames checks that QEMU's statistics for a disk can be found by the disk's name

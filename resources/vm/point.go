@@ -17,7 +17,7 @@ import (
 	"go.yaml.in/yaml/v4"
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
 	"quorate/internal/bounded"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/swtpm"

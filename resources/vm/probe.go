@@ -10,8 +10,8 @@ import (
 	"runtime"
 	"time"
 
-	"quorate/internal/qmp"
-	"quorate/internal/tempdir"
+	"quorate/host/files/tempdir"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm/account"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/probe"

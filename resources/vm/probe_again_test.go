@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"quorate/internal/testkit/skip"
 	"quorate/resources/vm/probe"
+	"quorate/test/kit/skip"
 )
 
 func TestProbeAgainFindsKVMThatWorksLater(t *testing.T) {

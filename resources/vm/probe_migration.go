@@ -13,12 +13,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/child"
-	"quorate/internal/qmp"
-	"quorate/internal/tempdir"
+	"quorate/host/files/tempdir"
+	"quorate/host/qemu/qmp"
+	"quorate/host/system/child"
 	"quorate/resources/vm/account"
+	"quorate/resources/vm/cpumodel"
 	"quorate/resources/vm/hostfile"
-	"quorate/resources/vm/internal/cpumodel"
 	"quorate/resources/vm/probe"
 )
 

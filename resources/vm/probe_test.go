@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 )
 
 func TestProbe(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"quorate/resources/vm/internal/cpumodel"
+	"quorate/resources/vm/cpumodel"
 )
 
 // ClusterCPU is the CPUModel of a VM that uses the cluster's CPU model, which is filled in before the VM is

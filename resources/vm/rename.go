@@ -10,8 +10,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"quorate/host/files/durable"
 	"quorate/internal/catalog"
-	"quorate/internal/durable"
 )
 
 // Rename renames a stopped VM's directory to the path to, on the same volume. The old settings file is kept

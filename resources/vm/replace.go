@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
 )
 
 // replaceFolder puts a complete directory from beginCreate in the place of a VM's directory. It returns where the previous directory

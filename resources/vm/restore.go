@@ -9,8 +9,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"quorate/internal/qmp"
-	"quorate/internal/socket"
+	"quorate/host/files/socket"
+	"quorate/host/qemu/qmp"
 
 	"go.uber.org/zap"
 	"go.yaml.in/yaml/v4"

@@ -13,11 +13,11 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
+	"quorate/host/files/durable"
+	"quorate/host/files/sparse"
 	"quorate/internal/bounded"
 	"quorate/internal/catalog"
-	"quorate/internal/durable"
-	"quorate/internal/sparse"
 )
 
 // Revival restores the directory of a VM from the trash of its volume.

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"quorate/internal/vmsetting"
+	"quorate/resources/vm/vmsetting"
 )
 
 // TestEveryFieldIsASettingOrRunState finds a new field that flags, pending differences and the manual would miss.
@@ -15,7 +15,7 @@ func TestEveryFieldIsASettingOrRunState(t *testing.T) {
 		_, hasRow := vmsetting.ByKey(vmsetting.KeyOf(f))
 		_, isState := reflect.TypeFor[runState]().FieldByName(f.Name)
 		if hasRow == isState && f.Name != "Disks" && f.Name != "Networks" {
-			t.Errorf("Settings.%s needs either a row in internal/vmsetting/table.go, or a field in runState", f.Name)
+			t.Errorf("Settings.%s needs either a row in resources/vm/vmsetting/table.go, or a field in runState", f.Name)
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"quorate/internal/beneath"
-	"quorate/internal/qmp"
+	"quorate/host/files/beneath"
+	"quorate/host/qemu/qmp"
 
 	"go.uber.org/zap"
 	"go.yaml.in/yaml/v4"

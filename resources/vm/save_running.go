@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 // busyPrecopy is a QEMU that saves a VM of 1 TiB, whose guest changes half of its memory in each round. Every

@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/internal/qmp"
-	"quorate/internal/testkit/wait"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm"
+	"quorate/test/kit/wait"
 )
 
 // fullDisk is a writer that accepts only the given number of bytes.

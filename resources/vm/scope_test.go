@@ -15,7 +15,7 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
-	"quorate/resources/vm/internal/scope"
+	"quorate/resources/vm/scope"
 )
 
 // systemdAt returns a manager that takes this test for clusterd, and its socket, at which nothing responds yet.

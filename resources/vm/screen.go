@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm/qemuimg"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 )
 
 // TestScreenAndKeyboard checks screenshots and key presses with a guest that switches to graphics mode, and

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
+	"quorate/test/kit/wait"
 )
 
 // TestGuestSeesItsSectorSizes also checks that QEMU accepts the sizes for a hot-plug.

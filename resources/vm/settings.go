@@ -11,12 +11,12 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
+	"quorate/host/files/durable"
 	"quorate/internal/bounded"
 	"quorate/internal/catalog"
-	"quorate/internal/durable"
-	"quorate/internal/edited"
-	"quorate/internal/vmsetting"
+	"quorate/internal/input/edited"
+	"quorate/resources/vm/vmsetting"
 )
 
 // Defaults of a new VM.

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
+	"quorate/test/kit/wait"
 )
 
 // resumedElsewhere saves a VM and resumes it on another host, with the command line that the target of a migration gets.

@@ -4,8 +4,8 @@ import (
 	"os"
 	"testing"
 
-	"quorate/internal/qmp"
-	"quorate/internal/testkit/wait"
+	"quorate/host/qemu/qmp"
+	"quorate/test/kit/wait"
 )
 
 // TestSleepingGuestIsWoken covers a VM that has booted with S3.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm/hostfile"
 )
 

@@ -9,8 +9,8 @@ import (
 	"os/exec"
 	"time"
 
-	"quorate/internal/child"
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
+	"quorate/host/system/child"
 	"quorate/resources/vm/firmware"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/process"

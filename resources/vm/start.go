@@ -8,8 +8,8 @@ import (
 	"io"
 	"os"
 
-	"quorate/internal/beneath"
-	"quorate/internal/qmp"
+	"quorate/host/files/beneath"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/logfile"
 	"quorate/resources/vm/tap"

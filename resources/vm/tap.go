@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"os"
 
-	"quorate/internal/netbridge"
-	"quorate/internal/qmp"
+	"quorate/host/network/netbridge"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/tap"
 )

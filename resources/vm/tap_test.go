@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
+	"quorate/test/kit/wait"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"

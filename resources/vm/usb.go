@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 // usbPlace is the PCI address of the USB controller. It is fixed, so that other devices keep their addresses.

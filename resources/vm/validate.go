@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"quorate/internal/catalog"
-	"quorate/internal/vmsetting"
 	"quorate/resources"
+	"quorate/resources/vm/vmsetting"
 )
 
 // Limits of a VM.

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
+	"quorate/host/files/durable"
 	"quorate/internal/bounded"
-	"quorate/internal/durable"
 	"quorate/resources/vm/firmware"
 )
 

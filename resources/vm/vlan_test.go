@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/internal/testkit/skip"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 
 	"github.com/vishvananda/netlink"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"quorate/internal/durable"
+	"quorate/host/files/durable"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 )
 
 // TestRole creates a cluster of two servers, and then changes the inventory as an administrator would.

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 
 	"quorate/cluster/access/accesspb"
-	"quorate/internal/limit"
+	"quorate/node/api/limit"
 )
 
 const introduction = `# API

@@ -233,7 +233,7 @@ func countTaps(pid int) int {
 // crashRemains match the leftovers of a fault that contain no VM data. The product removes them only when
 // they are too old to be in use, which takes longer than a round.
 var crashRemains = regexp.MustCompile(`^[^/]+/(` + strings.Join([]string{
-	`[^/.][^/]*/(checkpoints/)?\.[^/]+\.new-\d+`,        // the temporary file of a write (internal/durable)
+	`[^/.][^/]*/(checkpoints/)?\.[^/]+\.new-\d+`,        // the temporary file of a write (host/files/durable)
 	`\.trash/[0-9a-f]{8}(/\.?entry\.json(\.new-\d+)?)?`, // a trash entry that never got its content
 	`\.[^/]+\.new-\d+(/\.making\d+)?`,                   // the directory of a new VM before it was locked
 }, "|") + `)$`)

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/skip"
 	"quorate/test/browser"
+	"quorate/test/kit/skip"
 	"quorate/test/lab"
 	"quorate/test/stage"
 )

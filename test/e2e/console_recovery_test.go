@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"quorate/cluster/notifier/mailtest"
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/mailtest"
+	"quorate/test/kit/skip"
 	"quorate/test/lab"
 	"quorate/test/stage"
 )

@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"quorate/internal/testkit/skip"
 	"quorate/test/browser"
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/skip"
 	"quorate/test/browser"
+	"quorate/test/kit/skip"
 	"quorate/test/lab"
 	"quorate/test/lab/guest"
 	"quorate/test/stage"

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/skip"
 	"quorate/test/browser"
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/pquerna/otp/totp"
 
-	"quorate/internal/testkit/skip"
 	"quorate/test/browser"
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 

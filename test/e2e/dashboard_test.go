@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/port"
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/port"
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 

@@ -3,7 +3,7 @@ package e2e
 import (
 	"testing"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/pquerna/otp/totp"
 
-	"quorate/internal/testkit/skip"
 	"quorate/test/browser"
+	"quorate/test/kit/skip"
 	"quorate/test/lab"
 	"quorate/test/lab/guest"
 	"quorate/test/stage"
@@ -31,7 +31,7 @@ func TestFirstRunInTheBrowser(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 3)
 	b := browser.Start(t, browser.Options{Hosts: []string{s1Address}, Dial: s.Lab.Dial})
-	axe, err := os.ReadFile("../../cluster/console/web/node_modules/axe-core/axe.min.js")
+	axe, err := os.ReadFile("../../node/web/tools/node_modules/axe-core/axe.min.js")
 	s.Check(err)
 	look := func(name, text string) {
 		b.Sees(text)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 

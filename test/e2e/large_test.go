@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/testkit/skip"
-	"quorate/test/internal/release"
+	"quorate/test/kit/release"
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 

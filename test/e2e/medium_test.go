@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
 	"quorate/test/browser"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 	"quorate/test/lab/guest"
 	"quorate/test/stage"
 )

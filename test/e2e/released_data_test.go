@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"quorate/cluster"
-	"quorate/internal/testkit/skip"
-	"quorate/test/internal/release"
+	"quorate/test/kit/release"
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 

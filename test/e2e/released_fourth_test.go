@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/test/internal/release"
+	"quorate/test/kit/release"
 	"quorate/test/stage"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/skip"
-	"quorate/test/internal/release"
+	"quorate/test/kit/release"
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 	"quorate/test/lab"
 	"quorate/test/lab/box"
 	"quorate/test/lab/guest"

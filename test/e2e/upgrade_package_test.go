@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/skip"
-	"quorate/test/internal/release"
+	"quorate/test/kit/release"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/box"
 	"quorate/test/stage"
 )

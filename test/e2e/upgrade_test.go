@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"quorate/cluster"
-	"quorate/internal/testkit/skip"
-	"quorate/test/internal/release"
+	"quorate/test/kit/release"
+	"quorate/test/kit/skip"
 	"quorate/test/lab"
 	"quorate/test/stage"
 )

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 	"quorate/test/lab"
 	"quorate/test/lab/box"
 	"quorate/test/lab/guest"

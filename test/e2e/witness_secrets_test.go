@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"quorate/test/internal/release"
+	"quorate/test/kit/release"
 	"quorate/test/lab"
 	"quorate/test/stage"
 )

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 )
 
 // testedClients returns the setting for `make package`. Each system takes over a minute to compile, so macOS is among the slow tests.

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 )
 
 const freshEnv = "QUORATE_FRESH"

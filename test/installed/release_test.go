@@ -10,7 +10,7 @@ import (
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 )
 
 const releaseEnv = "QUORATE_RELEASE"

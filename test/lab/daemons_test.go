@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 )
 
 // TestDaemons checks that clusterd and noded start with their configuration, can be stopped and started, and

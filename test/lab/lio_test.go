@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"quorate/disk"
-	"quorate/disk/iscsi"
-	"quorate/internal/testkit/skip"
+	"quorate/host/disk"
+	"quorate/host/disk/iscsi"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/box"
 )
 

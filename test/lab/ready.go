@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 	"quorate/test/lab/box"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 )
 
 // lateClusterctl fails three times on each node, and always if the node has the file /run/mute.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"quorate/host/mounts/nfsshare"
 	"quorate/protection"
-	"quorate/protection/share"
 	"quorate/protection/store"
 )
 
@@ -39,12 +39,12 @@ func (d oneDisk) Read(_ context.Context, b []byte, offset int64) error {
 func backups(t *testing.T, a, b *client) {
 	ctx, folder := t.Context(), "/mounted/копии 1"
 	must(t, os.Mkdir(filepath.Join(a.dir, "share", "копии 1"), 0o700))
-	if s, _ := share.Parse("nfs://" + a.server + "/other"); !strings.Contains(fmt.Sprint(s.Mount(ctx, folder)), "does not export") {
+	if s, _ := nfsshare.Parse("nfs://" + a.server + "/other"); !strings.Contains(fmt.Sprint(s.Mount(ctx, folder)), "does not export") {
 		t.Errorf("Mount of an unexported path = %v, want an error containing \"does not export\"", s.Mount(ctx, folder))
 	}
-	s, err := share.Parse("nfs://" + a.server + "/копии 1")
+	s, err := nfsshare.Parse("nfs://" + a.server + "/копии 1")
 	must(t, errors.Join(err, s.Mount(ctx, folder), s.Mount(ctx, folder)))
-	defer func() { must(t, errors.Join(share.Unmount(folder), share.Unmount(folder))) }()
+	defer func() { must(t, errors.Join(nfsshare.Unmount(folder), nfsshare.Unmount(folder))) }()
 	on := func(c *client) *store.Store {
 		return store.New(store.Options{Dir: filepath.Join(c.dir, "share", "копии 1")})
 	}

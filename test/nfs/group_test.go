@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"quorate/host/network/address"
 	"quorate/resources"
-	"quorate/resources/address"
 	"quorate/resources/filesystem"
 	"quorate/resources/share"
 )

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/cluster"
-	"quorate/disk/journal"
+	"quorate/host/disk/journal"
 	"quorate/quorum"
 	"quorate/quorum/witness"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"quorate/cluster/validate"
-	"quorate/disk"
+	"quorate/host/disk"
+	"quorate/node/member/validate"
 )
 
 // node is a server in namespaces of its own, which sees its own connection to the target.

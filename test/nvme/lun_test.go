@@ -15,10 +15,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"quorate/disk"
-	"quorate/disk/kernel"
-	"quorate/disk/open"
-	"quorate/disk/san"
+	"quorate/host/disk"
+	"quorate/host/disk/kernel"
+	"quorate/host/disk/open"
+	"quorate/host/disk/san"
 )
 
 const shared = disk.WriteExclusiveRegistrantsOnly

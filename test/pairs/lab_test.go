@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
 	"quorate/test/chaos/rig"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 	"quorate/test/lab/box"
 )
 

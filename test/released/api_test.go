@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/test/internal/release"
+	"quorate/test/kit/release"
 )
 
 // apidiff is pinned here and not in go.mod, where its modules would choose versions for the product's own.

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 )
 
 // maxStalls is the number of separate failures above which load is no plausible cause, so that no test is retried.

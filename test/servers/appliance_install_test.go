@@ -13,7 +13,7 @@ import (
 	"time"
 	"unicode/utf16"
 
-	"quorate/internal/testkit/terminal"
+	"quorate/test/kit/terminal"
 )
 
 // answersOfS2 installs a mirror.

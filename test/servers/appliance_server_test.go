@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"quorate/internal/testkit/terminal"
+	"quorate/test/kit/terminal"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/estatetest"
+	"quorate/test/kit/estatetest"
 )
 
 const sharePassword = "only, to read"

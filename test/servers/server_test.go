@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 // server is one emulated server. Its emulator exits at each reset, so that the next boot gets a hardware clock

@@ -8,7 +8,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/fence"
+	"quorate/node/noded/lease"
 )
 
 // clusterAddresses are the addresses that the administrators assign to the cluster.
@@ -36,16 +36,16 @@ func (w *world) probed(n *node, address string, tolerated []string) bool {
 	return false
 }
 
-// hold puts the cluster's address on the node while the lease lasts, as cluster/keeper
+// hold puts the cluster's address on the node while the lease lasts, as node/noded
 // does.
 func (d *noded) hold(act cluster.HoldAddress) error {
 	d.addressing.Lock()
 	defer d.addressing.Unlock()
 	if d.state != "active" || d.permit() != nil || d.groupsStopped {
-		return fence.ErrNoLease
+		return lease.ErrNoLease
 	}
 	if d.conf.epoch != act.NodeEpoch {
-		return fence.ErrNoLease // the epoch that authorized the request has ended
+		return lease.ErrNoLease // the epoch that authorized the request has ended
 	}
 	d.w.e.sleep(d.w.e.between(probeMin, probeMax))
 	if d.w.probed(d.n, act.Address, act.Tolerated) {
@@ -54,7 +54,7 @@ func (d *noded) hold(act cluster.HoldAddress) error {
 	d.losing.Lock() // lease-loss handling waits for this lock, and then removes the address
 	defer d.losing.Unlock()
 	if d.state != "active" || d.permit() != nil || d.groupsStopped || d.conf.epoch != act.NodeEpoch {
-		return fence.ErrNoLease
+		return lease.ErrNoLease
 	}
 	d.n.held[act.Address] = true
 	d.w.done.Addresses++

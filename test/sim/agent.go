@@ -11,11 +11,11 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/cluster"
-	"quorate/cluster/agent"
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/options"
-	"quorate/cluster/peer"
 	"quorate/cluster/trust"
+	"quorate/node/agent"
+	"quorate/node/link/peer"
+	"quorate/node/options"
 	"quorate/resources"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"quorate/cluster"
-	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
+	"quorate/node/agent/backupjob"
 	"quorate/protection"
 )
 

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
-	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
 	"quorate/migration"
+	"quorate/node/agent/checkpoint"
 	"quorate/resources/vm"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/provision"
+	"quorate/node/provision"
 )
 
 // claimsTheme makes administrators restore and change VMs under claims, on any node, while others start,

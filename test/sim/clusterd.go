@@ -9,19 +9,19 @@ import (
 	"slices"
 	"time"
 
-	database "quorate/cluster/replica"
+	"quorate/node/localdb"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
-	"quorate/cluster/agent"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/consensus"
+	"quorate/node/agent"
 	"quorate/quorum"
 )
 
-// clusterd simulates a node's clusterd: it replaces the wiring of cluster/node around the product's real
+// clusterd simulates a node's clusterd: it replaces the wiring of node/clusterd around the product's real
 // voter, controller, agent, leases and witness host.
 type clusterd struct {
 	n       *node
@@ -45,7 +45,7 @@ type clusterd struct {
 	onChange []func() // called once, when the voter's status may have changed
 }
 
-// These intervals and timeouts mirror those of cluster/node.
+// These intervals and timeouts mirror those of node/clusterd.
 const (
 	describeInterval = 5 * time.Second
 	leaderInterval   = 50 * time.Millisecond
@@ -415,7 +415,7 @@ func (c *clusterd) propose(cmd *pb.Command) (*pb.Result, error) {
 	return c.proposeWithin(context.Background(), cmd)
 }
 
-type refusedError = database.RefusedError
+type refusedError = localdb.RefusedError
 
 // proposeWithin is like propose for a command that already has an ID. It returns when ctx ends.
 func (c *clusterd) proposeWithin(ctx context.Context, cmd *pb.Command) (*pb.Result, error) {

@@ -5,16 +5,16 @@
 // log, the story.
 //
 // The simulation runs the product's own code: raft with consensus.Voter, Log and Routes; quorum with
-// quorum/witness.Host; cluster's Database, Controller, Leases and Leadership; cluster/agent, which executes
-// the decisions of Act; cluster/fence.Lease and storagelease, disk.Fence, disk.Guard and disk/journal; and
+// quorum/witness.Host; cluster's Database, Controller, Leases and Leadership; node/agent, which executes
+// the decisions of Act; node/noded/lease.Lease and storagelease, disk.Fence, disk.Guard and host/disk/journal; and
 // migration's Source, Target and Recover. Blocking code runs in coroutines (engine.go) on top of disks, LUNs, daemons and VMs
 // whose operations take simulated time.
 //
 // Fakes replace everything else:
 //
-//   - voter.go, clusterd.go: the wiring of cluster/node and consensus.Replica, without TLS, sockets and the
+//   - voter.go, clusterd.go: the wiring of node/clusterd and consensus.Replica, without TLS, sockets and the
 //     API.
-//   - noded.go: cluster/keeper, with the order of steps at a lease loss and at a release. Its volume
+//   - noded.go: node/noded, with the order of steps at a lease loss and at a release. Its volume
 //     coordinator reads its predecessor's metadata and writes its own. keeper.go is its API, and lapse.go
 //     what it does without a lease from the leader.
 //   - qemus.go, qemu.go, hypervisor.go: resources/vm and QEMU, with VMs that write, and migrations that

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"time"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // commands tracks a nexus's outstanding commands to a target that silently drops other initiators' commands
 // at a reset (TAS=0 in its control mode page). The initiator detects that with the product's disk.Unanswered,
-// as disk/iscsi does.
+// as host/disk/iscsi does.
 type commands struct {
 	x       *nexus
 	last    uint64

@@ -7,7 +7,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/provision"
+	"quorate/node/provision"
 )
 
 // fillsTheme runs VMs while their disks are copied from a restore point.

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
-	"quorate/cluster/agent"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/consensus"
+	"quorate/node/agent"
 )
 
 // forcedReplica is a database into which a log is replayed for `quorum force`.
@@ -47,7 +47,7 @@ var (
 	errRunning = errors.New("clusterd does not run")
 )
 
-// force simulates `quorum force` on a node, as in cluster/node. It is rejected if the cluster has quorum, or
+// force simulates `quorum force` on a node, as in node/clusterd. It is rejected if the cluster has quorum, or
 // if a reachable node has newer state.
 func (n *node) force() error {
 	c := n.clusterd
@@ -160,7 +160,7 @@ func (n *node) replaceLog(snap *raftpb.Snapshot) error {
 	return nil
 }
 
-// supersede discards a node's state in favor of a later incarnation, as cluster/node does: the node stops its
+// supersede discards a node's state in favor of a later incarnation, as node/clusterd does: the node stops its
 // workloads, durably promises to follow, and starts with an empty log.
 func (c *clusterd) supersede(incarnation uint64) {
 	n := c.n

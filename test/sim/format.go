@@ -35,7 +35,7 @@ func (w *world) untime(m *raftpb.Message, from, to uint64) {
 	}
 }
 
-// describe reports the node's capabilities to the cluster, as cluster/node does.
+// describe reports the node's capabilities to the cluster, as node/clusterd does.
 func (c *clusterd) describe() bool {
 	me := c.db.State().Nodes[c.n.id]
 	isOfThisBoot := !c.w.changesImages() || me.GetFacts().GetBootId() == updateCommands{c}.BootID()

@@ -35,7 +35,7 @@ func disksOf(added int) []vm.Disk {
 // mostAdded is the maximum number of extra disks per VM.
 const mostAdded = 12
 
-// plug hot-plugs a disk into a running VM as cluster/member does, excluding other operations on the VM.
+// plug hot-plugs a disk into a running VM as node/member does, excluding other operations on the VM.
 func (a *admin) plug(group string) {
 	check := &a.w.checks.hardware
 	for _, n := range a.w.nodes {

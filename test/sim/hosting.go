@@ -13,7 +13,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/consensus"
-	"quorate/disk/journal"
+	"quorate/host/disk/journal"
 	"quorate/quorum"
 	"quorate/quorum/witness"
 )

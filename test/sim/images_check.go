@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/host/boot"
+	"quorate/host/boot"
 )
 
 // imagesCheck verifies that no node keeps a bad image, and that at most one node, which is drained and empty, runs an image that is not

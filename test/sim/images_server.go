@@ -8,8 +8,8 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/host/boot"
-	"quorate/internal/osimage"
+	"quorate/host/boot"
+	"quorate/host/boot/osimage"
 )
 
 // bootDisks model package boot. The fields of the trial are those of boot.Status.

@@ -8,10 +8,10 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
-	"quorate/cluster/fence"
-	"quorate/cluster/keeper/keeperpb"
-	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
-	"quorate/disk"
+	"quorate/host/disk"
+	"quorate/node/noded/keeperpb"
+	"quorate/node/noded/keeperpb/keeperpbconnect"
+	"quorate/node/noded/lease"
 )
 
 // keeperClient is clusterd's client of the simulated noded API. It implements only the calls that the agent
@@ -56,7 +56,7 @@ func wireError(err error) *connect.Error {
 	if err == nil {
 		return nil
 	}
-	if lost, _ := lostPath(err); lost && !errors.Is(err, fence.ErrNoLease) && !errors.Is(err, errDisk) && !errors.Is(err, errRefused) {
+	if lost, _ := lostPath(err); lost && !errors.Is(err, lease.ErrNoLease) && !errors.Is(err, errDisk) && !errors.Is(err, errRefused) {
 		return connect.NewWireError(connect.CodeUnavailable, err)
 	}
 	return connect.NewWireError(connect.CodeFailedPrecondition, err)

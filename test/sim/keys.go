@@ -1,6 +1,6 @@
 package sim
 
-import "quorate/disk"
+import "quorate/host/disk"
 
 // keyCheck verifies that a fenced node stays fenced: once another node has removed an attachment's key, that
 // attachment never registers it again, in any incarnation, unless the target has lost its registrations.

@@ -8,11 +8,11 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
-	"quorate/cluster/fence"
-	"quorate/cluster/fence/storagelease"
-	"quorate/cluster/keeper/keeperpb"
-	"quorate/disk"
+	"quorate/host/disk"
 	"quorate/internal/mutant"
+	"quorate/node/noded/keeperpb"
+	"quorate/node/noded/lease"
+	"quorate/node/noded/lease/storagelease"
 )
 
 // This file is the part of noded that copes without a lease from the leader, around the product's own storagelease.
@@ -259,7 +259,7 @@ func (k keeperClient) ResumeGroups(
 ) (*connect.Response[keeperpb.ResumeGroupsResponse], error) {
 	return answerOf(&keeperpb.ResumeGroupsResponse{}, k.call(ctx, func(d *noded) error {
 		if d.state != "active" || d.permit() != nil || uint64(d.lapse.began) != r.Msg.Lapse {
-			return fence.ErrNoLease
+			return lease.ErrNoLease
 		}
 		d.groupsStopped = false
 		return nil

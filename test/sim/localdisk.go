@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 const blockSize = 4096

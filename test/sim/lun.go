@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // lun is a simulated SAN LUN. Reservations, sessions and unit attentions are delegated to disk.Memory by

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 )
 
 // TestSiteOfManyNodesIsLost checks that a large cluster recovers in the usual time after one of three sites

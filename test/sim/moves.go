@@ -9,9 +9,9 @@ import (
 	migrator "quorate/migration/agent"
 
 	"quorate/cluster"
-	"quorate/cluster/agent"
 	"quorate/migration"
 	"quorate/migration/migrationpb"
+	"quorate/node/agent"
 )
 
 // transfers runs a node's migrations. It is a fake of migration/agent around the product's own state

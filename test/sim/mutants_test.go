@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"quorate/internal/mutant"
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 )
 
 // mutants lists the injected bugs. Each has the rule that it breaks, and the theme, script or lost part, node

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/netplan"
-	"quorate/internal/netplan/netplanpb"
+	"quorate/host/network/netplan"
+	"quorate/host/network/netplan/netplanpb"
 )
 
 // networksTheme applies network plans, of which many are wrong.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/netplan"
+	"quorate/host/network/netplan"
 )
 
 // networksCheck verifies that a change of the networks disturbs no VM and no other node, that the cluster adopts no wrong plan, and that

@@ -12,7 +12,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/consensus"
-	"quorate/disk/journal"
+	"quorate/host/disk/journal"
 	"quorate/quorum"
 )
 

@@ -9,10 +9,10 @@ import (
 	"maps"
 	"time"
 
-	"quorate/cluster/fence"
-	"quorate/cluster/fence/storagelease"
 	"quorate/csv/volume"
-	"quorate/disk"
+	"quorate/host/disk"
+	"quorate/node/noded/lease"
+	"quorate/node/noded/lease/storagelease"
 )
 
 // persistentState is the state that noded stores on the node's disk.
@@ -26,7 +26,7 @@ type persistentState struct {
 	released map[string]uint64 // the epoch at which each volume was released
 }
 
-// noded is a fake of cluster/keeper around the product's own lease and write gate. It has the volumes' data
+// noded is a fake of node/noded around the product's own lease and write gate. It has the volumes' data
 // path, and only those parts of the coordinator that matter for fencing.
 type noded struct {
 	n       *node
@@ -34,7 +34,7 @@ type noded struct {
 	p       *process
 	conf    persistentState // the persistent state, including unsaved changes
 	state   string
-	lease   fence.Lease
+	lease   lease.Lease
 	until   time.Duration // on the node's clock
 	started time.Duration // on the node's clock
 	leader  uint64
@@ -52,7 +52,7 @@ type noded struct {
 	holding, groupsStopped bool
 }
 
-// These limits mirror those of cluster/keeper.
+// These limits mirror those of node/noded.
 const (
 	drainLimit = 300 * time.Millisecond
 	minAsk     = 100 * time.Millisecond
@@ -223,7 +223,7 @@ func (d *noded) granted(from, epoch uint64, sent time.Duration, a leaseAnswer) b
 // permit fails if the lease from the leader has expired.
 func (d *noded) permit() error {
 	if d.n.mono() >= d.until {
-		return fence.ErrNoLease
+		return lease.ErrNoLease
 	}
 	return nil
 }
@@ -426,7 +426,7 @@ func (d *noded) configure(epoch uint64, lease, beat time.Duration, slot int) err
 		return err
 	}
 	if !before.configured || before.epoch != epoch {
-		d.lease = fence.Lease{}
+		d.lease = lease.Lease{}
 		d.until = 0
 		d.leader = 0
 		d.enterEpoch()
@@ -469,7 +469,7 @@ type coordinator struct {
 
 func (d *noded) attach(name string, l *lun, key disk.Key, epoch, revokeBelow uint64) error {
 	if d.state != "active" || d.permit() != nil {
-		return fence.ErrNoLease
+		return lease.ErrNoLease
 	}
 	d.admin.Lock()
 	turn := d.coming[name]
@@ -518,7 +518,7 @@ func (d *noded) attach(name string, l *lun, key disk.Key, epoch, revokeBelow uin
 	if d.state != "active" {
 		a.shut = true
 		_ = a.g.Close()
-		return fence.ErrNoLease
+		return lease.ErrNoLease
 	}
 	d.volumes[name] = a
 	d.followLeases()
@@ -646,7 +646,7 @@ func (a *attached) fenceKey(victim disk.Key) (uint32, error) {
 // coordinate starts serving the volume, after reading the previous coordinator's metadata.
 func (a *attached) coordinate(epoch uint64) error {
 	if a.d.state != "active" || a.d.permit() != nil {
-		return fence.ErrNoLease
+		return lease.ErrNoLease
 	}
 	if a.coord != nil && a.coord.epoch >= epoch {
 		return nil

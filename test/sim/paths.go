@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // pathsTheme gives each node two paths to each LUN, in two portal groups. The target keeps a session that a
@@ -23,7 +23,7 @@ var pathsTheme = theme{"paths", []chance{
 }, mixture}
 
 // changeAfter is how long a command waits for a response before its nexus fails over to the other path, if
-// that one works (silentFor in disk/iscsi).
+// that one works (silentFor in host/disk/iscsi).
 const changeAfter = 700 * time.Millisecond
 
 // hasPaths reports whether LUNs have two paths in this run.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/provision"
+	"quorate/node/provision"
 	"quorate/resources/vm"
 )
 

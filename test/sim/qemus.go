@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"quorate/cluster"
-	"quorate/cluster/agent"
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 	"quorate/migration"
+	"quorate/node/agent"
 	"quorate/resources/vm"
 	"quorate/resources/vm/overlay"
 )

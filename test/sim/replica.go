@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"quorate/cluster"
-	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
+	"quorate/node/agent/backupjob"
 )
 
 // replicasTheme backs up VMs, replicates them to a second site, fails them over and back, and replaces them

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"quorate/cluster/agent"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/mutant"
 	"quorate/migration"
+	"quorate/node/agent"
 	"quorate/resources/vm"
 )
 

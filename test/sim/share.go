@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"quorate/disk"
+	"quorate/host/disk"
 	"quorate/quorum/witness"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"quorate/cluster"
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 )
 
 // The seeds from 1 to fixed always run, and those to fixedInAll if all tests were asked for.

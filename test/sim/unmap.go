@@ -7,9 +7,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster/keeper/keeperpb"
 	"quorate/csv"
-	"quorate/disk"
+	"quorate/host/disk"
+	"quorate/node/noded/keeperpb"
 )
 
 // unmapTheme has every volume return free space to a thin SAN all the time. The first volume's target executes

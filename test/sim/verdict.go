@@ -35,7 +35,7 @@ const (
 	verdictTime = mendTime + failoverTime + 30*time.Second
 	// localFile is a file outside the volumes.
 	localFile = "/srv/boot.iso"
-	// checksEvery and checksRenewal are the intervals of a node's checks and of its unchanged reports, as in cluster/internal/checker.
+	// checksEvery and checksRenewal are the intervals of a node's checks and of its unchanged reports, as in node/observe/checker.
 	checksEvery   = 2 * time.Second
 	checksRenewal = 5 * time.Minute
 )
@@ -50,7 +50,7 @@ func (a *admin) toggleFile(n *node) {
 	a.w.tell("admin", "changes %s on %s: it is missing: %v", localFile, n.name, n.lacksFile)
 }
 
-// reportChecks is a fake of cluster/internal/checker.
+// reportChecks is a fake of node/observe/checker.
 func (c *clusterd) reportChecks() bool {
 	s := c.db.State()
 	me := s.Nodes[c.n.id]

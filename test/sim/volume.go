@@ -3,7 +3,7 @@ package sim
 import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // volumeCheck verifies that a volume has one coordinator, and that no write of a fenced node lands.

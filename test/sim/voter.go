@@ -11,10 +11,10 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/consensus"
-	database "quorate/cluster/replica"
+	"quorate/node/localdb"
 )
 
-// guardTicks mirrors cluster/node: it is how long a voter that has just started withholds its vote.
+// guardTicks mirrors node/clusterd: it is how long a voter that has just started withholds its vote.
 const guardTicks = 10
 
 // replica is the database as consensus drives it. It reports each applied entry to the checkers.
@@ -25,17 +25,17 @@ type replica struct {
 	// incarnation is the cluster's incarnation.
 	incarnation uint64
 	db          latest
-	*database.Database
+	*localdb.Database
 }
 
 func newReplica(w *world, incarnation uint64, by string) *replica {
-	r := &replica{w: w, incarnation: incarnation, by: by, Database: database.New()}
+	r := &replica{w: w, incarnation: incarnation, by: by, Database: localdb.New()}
 	r.db = latest{r.Database}
 	return r
 }
 
 // latest reads the current version of a replica without a view. That is safe, because the simulator runs one thing at a time.
-type latest struct{ replica *database.Database }
+type latest struct{ replica *localdb.Database }
 
 func (l latest) version() (db *cluster.Database) {
 	l.replica.Read(func(d *cluster.Database) { db = d })

@@ -12,7 +12,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
-	"quorate/disk/journal"
+	"quorate/host/disk/journal"
 	"quorate/quorum/witness"
 )
 

@@ -11,15 +11,15 @@ import (
 	"testing"
 	"time"
 
-	"quorate/cluster/backup"
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/beneath"
-	"quorate/internal/fullfs"
-	"quorate/internal/smbshare"
-	"quorate/internal/testkit/wait"
+	"quorate/cluster/settingsbackup"
+	"quorate/host/files/beneath"
+	"quorate/host/mounts/nfsshare"
+	"quorate/host/mounts/smbshare"
 	"quorate/protection"
-	"quorate/protection/share"
 	"quorate/protection/store"
+	"quorate/test/kit/fullfs"
+	"quorate/test/kit/wait"
 
 	"golang.org/x/sys/unix"
 )
@@ -145,7 +145,7 @@ func settingsOfTheCluster(t *testing.T, _ *server) {
 	folder := mount(t, s, anna)
 	for _, day := range []int{1, 1, 2} {
 		must(t, beneath.In(folder, ".settings", 0o700, func(pinned string) error {
-			daily := backup.Daily{Dir: pinned}
+			daily := settingsbackup.Daily{Dir: pinned}
 			return daily.Write(&pb.State{Cluster: &pb.Cluster{Name: "c"}}, time.Date(2030, 1, day, 12, 0, 0, 0, time.UTC))
 		}))
 	}
@@ -263,7 +263,7 @@ func hungServer(t *testing.T, srv *server) {
 		wantTimeout(t, "Mount", func(ctx context.Context) error { return s.Mount(ctx, folder, anna) })
 	}
 	began := time.Now()
-	wantError(t, "Unmount", share.Unmount(idle), nil)
+	wantError(t, "Unmount", nfsshare.Unmount(idle), nil)
 	t.Logf("Unmount returned after %v", time.Since(began))
 
 	// This outlasts the kernel's timeout, so that recovery needs a new connection.

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/port"
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
 	"quorate/test/browser"
+	"quorate/test/kit/port"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 	"quorate/test/lab/minivm"
 )
 

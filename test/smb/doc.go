@@ -1,4 +1,4 @@
-// Package smb tests internal/smbshare and protection/store against Samba and the SMB client of Linux: logins, a server
+// Package smb tests host/mounts/smbshare and protection/store against Samba and the SMB client of Linux: logins, a server
 // that hangs, a share that fills up, and a password that changes.
 //
 // It boots Debian's cloud kernel in QEMU, because the host may lack the client. The package's test binary and Samba run

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/mounttable"
-	"quorate/internal/smbshare"
+	"quorate/host/mounts/mounttable"
+	"quorate/host/mounts/smbshare"
 
 	"golang.org/x/sys/unix"
 )

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/smbshare"
-	"quorate/internal/testkit/wait"
-	"quorate/protection/share"
+	"quorate/host/mounts/nfsshare"
+	"quorate/host/mounts/smbshare"
+	"quorate/test/kit/wait"
 
 	"golang.org/x/sys/unix"
 )
@@ -144,7 +144,7 @@ func newMountPoint(t *testing.T) string {
 	parent, err := os.MkdirTemp("/mnt", "node ")
 	must(t, err)
 	folder := filepath.Join(parent, "target")
-	t.Cleanup(func() { must(t, share.Unmount(folder)) })
+	t.Cleanup(func() { must(t, nfsshare.Unmount(folder)) })
 	return folder
 }
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 	"quorate/test/lab"
 	"quorate/test/lab/box"
 )

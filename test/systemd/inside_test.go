@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 
 	"golang.org/x/sys/unix"
 )

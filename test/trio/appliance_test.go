@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"quorate/cluster"
-	"quorate/internal/osimage"
+	"quorate/host/boot/osimage"
 )
 
 const (

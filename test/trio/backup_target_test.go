@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/backup"
+	"quorate/cluster/settingsbackup"
 )
 
 func (b *backupBench) targetFault() string {
@@ -30,10 +30,10 @@ func TestTargetOfAnEarlierVersionGetsAnID(t *testing.T) {
 	b := newBackupBench(t)
 	res, err := b.api.ClusterBackup(t.Context(), connect.NewRequest(&apipb.ClusterBackupRequest{}))
 	b.must(nil, err)
-	saved, err := backup.Read(res.Msg.File, "")
+	saved, err := settingsbackup.Read(res.Msg.File, "")
 	b.must(nil, err)
 	saved.State.BackupTargets["nas"].Id = ""
-	file, err := backup.Of(saved.State, time.Now(), false).Write("")
+	file, err := settingsbackup.Of(saved.State, time.Now(), false).Write("")
 	b.must(nil, err)
 	b.must(b.api.BackupTargetRemove(t.Context(), connect.NewRequest(&apipb.BackupTargetRemoveRequest{Name: "nas"})))
 	marker, old := filepath.Join(b.target, "quorate-backups.json"), []byte(`{"format": 1}`)
@@ -44,7 +44,7 @@ func TestTargetOfAnEarlierVersionGetsAnID(t *testing.T) {
 	b.Until("the database has the target's ID", func() bool {
 		res, err := b.api.ClusterBackup(t.Context(), connect.NewRequest(&apipb.ClusterBackupRequest{}))
 		b.must(nil, err)
-		now, err := backup.Read(res.Msg.File, "")
+		now, err := settingsbackup.Read(res.Msg.File, "")
 		return err == nil && now.State.BackupTargets["nas"].GetId() != ""
 	})
 	if fault := b.targetFault(); fault != "" {

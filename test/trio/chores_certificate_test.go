@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/testkit/pebble"
-	"quorate/internal/testkit/port"
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/pebble"
+	"quorate/test/kit/port"
+	"quorate/test/kit/skip"
 )
 
 const certificateIsShown = "All nodes show the new certificate for " + consoleName

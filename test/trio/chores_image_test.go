@@ -3,7 +3,7 @@ package trio
 import (
 	"testing"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 )
 
 func TestChoreUploadAnImage(t *testing.T) {

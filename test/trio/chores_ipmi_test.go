@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"testing"
 
-	"quorate/internal/testkit/port"
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/port"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/testkit/skip"
 	chromium "quorate/test/browser"
+	"quorate/test/kit/skip"
 )
 
 // ownerInChromium adds an owner, who signs in at the first node.

@@ -11,10 +11,10 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/nut"
-	"quorate/internal/testkit/port"
-	"quorate/internal/testkit/skip"
-	"quorate/internal/testkit/wait"
+	"quorate/host/power/nut"
+	"quorate/test/kit/port"
+	"quorate/test/kit/skip"
+	"quorate/test/kit/wait"
 )
 
 // nutServer is upsd with the simulated UPS "rack".

@@ -15,7 +15,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 )
 
 // Volume is the name of the cluster's volume.

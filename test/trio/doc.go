@@ -1,4 +1,4 @@
-// Package trio runs a three-node cluster in one test process. Each node is a real cluster/node with its own
+// Package trio runs a three-node cluster in one test process. Each node is a real node/clusterd with its own
 // state, addresses and ports, and with the product's consensus, API, TLS and agent. Tests need neither root
 // nor a lab, and take seconds.
 //

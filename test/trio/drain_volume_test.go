@@ -10,8 +10,8 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/fullfs"
 	"quorate/resources/vm"
+	"quorate/test/kit/fullfs"
 )
 
 // drainBench has the volumes Old and New beside the usual one.

@@ -12,7 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/testkit/estatetest"
+	"quorate/test/kit/estatetest"
 )
 
 type estateBench struct {

@@ -10,7 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/fullfs"
+	"quorate/test/kit/fullfs"
 )
 
 // fullTest is a cluster with a second volume, which is small enough to be filled.

@@ -15,8 +15,8 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
-	"quorate/internal/host/boot"
-	"quorate/internal/osimage"
+	"quorate/host/boot"
+	"quorate/host/boot/osimage"
 )
 
 func (c *Cluster) runUpdate(r *apipb.UpdateRunRequest) error {

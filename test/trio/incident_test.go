@@ -12,7 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/notifier/mailtest"
+	"quorate/test/kit/mailtest"
 )
 
 func TestPowerCutSendsOneMailAndOneWhenItIsOver(t *testing.T) {

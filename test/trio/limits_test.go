@@ -17,8 +17,8 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
 	"quorate/internal/bounded"
-	"quorate/internal/limit"
 	"quorate/internal/message/messagepb"
+	"quorate/node/api/limit"
 )
 
 // These caps are far above what a call needs, and far below what a cost that grows with the square of an input would need.

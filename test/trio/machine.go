@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 
 	"quorate/cluster"
-	"quorate/cluster/agent"
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 	"quorate/migration"
 	migrator "quorate/migration/agent"
+	"quorate/node/agent"
 	"quorate/resources/vm"
 )
 

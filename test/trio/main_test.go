@@ -3,7 +3,7 @@ package trio
 import (
 	"testing"
 
-	"quorate/internal/testkit/priority"
+	"quorate/test/kit/priority"
 )
 
 func TestMain(m *testing.M) {

@@ -15,7 +15,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/cluster/notifier/mailtest"
+	"quorate/test/kit/mailtest"
 )
 
 // TestMonitoring uses its own cluster, because it fails two of the nodes.

@@ -17,16 +17,16 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"quorate/cluster/agent"
 	"quorate/cluster/client"
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/keeper/keeperpb"
-	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
-	"quorate/cluster/keeper/keepertest"
-	"quorate/cluster/node"
-	"quorate/cluster/options"
 	"quorate/cluster/trust"
-	"quorate/internal/testkit/port"
+	"quorate/node/agent"
+	"quorate/node/clusterd"
+	"quorate/node/noded/keeperpb"
+	"quorate/node/noded/keeperpb/keeperpbconnect"
+	"quorate/node/noded/nodedtest"
+	"quorate/node/options"
+	"quorate/test/kit/port"
 )
 
 // Node is one server, with its clusterd and its noded.
@@ -34,8 +34,8 @@ type Node struct {
 	Name string
 
 	c        *Cluster
-	opt      node.Options
-	clusterd *node.Node         // nil while clusterd is stopped
+	opt      clusterd.Options
+	clusterd *clusterd.Node     // nil while clusterd is stopped
 	unplug   context.CancelFunc // stops noded and the VMs; nil if the server is off
 	cut      atomic.Bool        // noded cannot reach any node
 	root     *client.Client
@@ -43,7 +43,7 @@ type Node struct {
 
 	mu sync.Mutex
 	// mu guards everything below.
-	noded     *keepertest.Noded // of the last start of the server
+	noded     *nodedtest.Noded // of the last start of the server
 	processes map[string]*machine
 }
 
@@ -57,7 +57,7 @@ func (c *Cluster) server(i int, dir string) *Node {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	n.opt = node.Options{
+	n.opt = clusterd.Options{
 		Name: n.Name, StateDir: filepath.Join(dir, "state"), RunDir: run, EtcDir: filepath.Join(dir, "etc"), StorageDir: c.dir,
 		Listen: fmt.Sprintf("%s:%d", host, port.Reserve(c.t)), KeeperPort: port.Reserve(c.t), GossipPort: port.Reserve(c.t),
 		Addresses: []*pb.NodeAddress{{Network: "127.0.0.0/8", Host: host}}, MachineID: filepath.Join(dir, "machine-id"),
@@ -86,15 +86,15 @@ func (n *Node) Start() {
 			n.c.t.Fatal(err)
 		}
 	}
-	clusterd, err := node.New(n.opt)
+	daemon, err := clusterd.New(n.opt)
 	if err == nil {
-		clusterd.Replace(func(w *agent.World) { w.Machines, w.Transfers = machines{w.Machines, n}, transfers{n.c} })
-		err = clusterd.Start()
+		daemon.Replace(func(w *agent.World) { w.Machines, w.Transfers = machines{w.Machines, n}, transfers{n.c} })
+		err = daemon.Start()
 	}
 	if err != nil {
 		n.c.t.Fatal(err)
 	}
-	n.clusterd = clusterd
+	n.clusterd = daemon
 }
 
 // startNoded runs noded on its socket.
@@ -106,7 +106,7 @@ func (n *Node) startNoded() error {
 		}
 		return &http.Client{Transport: &http.Transport{TLSClientConfig: id.ClientTLS(0, "http/1.1")}}, nil
 	})
-	noded := &keepertest.Noded{
+	noded := &nodedtest.Noded{
 		Listen: fmt.Sprintf(":%d", n.opt.KeeperPort), Kill: n.killAll, Machines: n.machineNames,
 		Renew: func(ctx context.Context, addr string, q *keeperpb.RenewRequest) (*keeperpb.RenewResponse, error) {
 			c, err := lease()

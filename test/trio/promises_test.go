@@ -16,8 +16,8 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
+	"quorate/test/kit/wait"
 )
 
 // problemWith returns the problem whose text has all the words, or nil.

@@ -14,7 +14,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/testkit/syslogtest"
+	"quorate/test/kit/syslogtest"
 )
 
 func searchRecord(t *testing.T, cl *client.Client, r *apipb.RecordSearchRequest) (entries []*apipb.RecordEntry) {

@@ -9,7 +9,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/durable"
+	"quorate/host/files/durable"
 	"quorate/resources/vm"
 )
 

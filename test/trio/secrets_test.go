@@ -23,16 +23,16 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/backup"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/consensus"
-	"quorate/cluster/replica"
+	"quorate/cluster/settingsbackup"
 	"quorate/cluster/trust"
-	"quorate/disk/file"
-	"quorate/disk/journal"
+	"quorate/host/disk/file"
+	"quorate/host/disk/journal"
 	"quorate/internal/fieldpb"
 	"quorate/internal/message/messagepb"
 	marked "quorate/internal/secret"
+	"quorate/node/localdb"
 )
 
 // TestSecretsAreShownNowhere gives every secret field of the database and of the requests a value that occurs nowhere else. It then
@@ -112,7 +112,7 @@ func installTalkativePrograms(t *testing.T) {
 func plantSecrets(t *testing.T, c *Cluster) {
 	n := c.Nodes[0]
 	addUserWithSecondFactor(t, c, "anna")
-	saved := backup.Of(storedState(t, n), time.Now(), true)
+	saved := settingsbackup.Of(storedState(t, n), time.Now(), true)
 	s := saved.State
 	s.Cluster.Id = "of a lost cluster" // a cluster does not take directories and peers from its own backup
 	for _, node := range s.Nodes {
@@ -194,7 +194,7 @@ func storedState(t *testing.T, n *Node) *pb.State {
 		_, stored, err = consensus.OpenSealedLog(t.Context(), dev, region, &consensus.Sealing{Own: key})
 		return err == nil
 	})
-	db := replica.New()
+	db := localdb.New()
 	_, err = consensus.Forced(stored, db, id.NodeID, func() {})
 	check(err)
 	return db.Clone()

@@ -13,8 +13,8 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/vmsetting"
 	"quorate/resources/vm"
+	"quorate/resources/vm/vmsetting"
 )
 
 // examples are the values of the settings that depend on each other, or whose kind does not say what is valid.

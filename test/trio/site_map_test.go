@@ -183,8 +183,8 @@ func (f form) endsSession() bool {
 // routesInSource returns the paths that the console's code names in its routes and its tables of pages, also those that no link leads to.
 func (c tenants) routesInSource() (paths []string) {
 	var files []string
-	for _, dir := range []string{"", "internal/*/", "internal/pages/*/"} {
-		found, err := filepath.Glob("../../cluster/console/" + dir + "*.go")
+	for _, dir := range []string{"node/web/", "ui/console/*/"} {
+		found, err := filepath.Glob("../../" + dir + "*.go")
 		c.must(nil, err)
 		files = append(files, found...)
 	}

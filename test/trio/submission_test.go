@@ -10,8 +10,8 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/testkit/wait"
 	chromium "quorate/test/browser"
+	"quorate/test/kit/wait"
 )
 
 // movingAddress stands for the cluster's address, which leads to one node's console at a time.

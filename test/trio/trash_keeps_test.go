@@ -9,7 +9,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/trash"
+	"quorate/host/files/trash"
 )
 
 // To a node, an entry from a clock that is years behind is the same as any entry when its own clock is years

@@ -9,8 +9,8 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/consensus"
 	"quorate/cluster/trust"
-	"quorate/disk"
-	"quorate/disk/journal"
+	"quorate/host/disk"
+	"quorate/host/disk/journal"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"quorate/internal/testkit/estatetest"
+	"quorate/test/kit/estatetest"
 	"quorate/test/stage"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 	"quorate/test/stage"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 	"quorate/test/stage"
 )
 

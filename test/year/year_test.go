@@ -5,8 +5,8 @@ import (
 	"time"
 	_ "time/tzdata" // the host may have no time zones
 
-	"quorate/internal/testkit/skip"
-	"quorate/test/internal/release"
+	"quorate/test/kit/release"
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 

@@ -16,9 +16,9 @@ import (
 	descriptorpb "google.golang.org/protobuf/types/descriptorpb"
 	_ "quorate/cluster/access/accesspb"
 	_ "quorate/cluster/names/namespb"
+	netplanpb "quorate/host/network/netplan/netplanpb"
 	_ "quorate/internal/fieldpb"
 	messagepb "quorate/internal/message/messagepb"
-	netplanpb "quorate/internal/netplan/netplanpb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -43822,7 +43822,7 @@ var File_cluster_api_apipb_api_proto protoreflect.FileDescriptor
 
 const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
-	"\x1bcluster/api/apipb/api.proto\x12\x0equorate.api.v1\x1a$cluster/access/accesspb/access.proto\x1a!cluster/names/namespb/names.proto\x1a google/protobuf/descriptor.proto\x1a\x1cinternal/fieldpb/field.proto\x1a(internal/message/messagepb/message.proto\x1a%internal/netplan/netplanpb/plan.proto\"4\n" +
+	"\x1bcluster/api/apipb/api.proto\x12\x0equorate.api.v1\x1a$cluster/access/accesspb/access.proto\x1a!cluster/names/namespb/names.proto\x1a google/protobuf/descriptor.proto\x1a\x1cinternal/fieldpb/field.proto\x1a(internal/message/messagepb/message.proto\x1a)host/network/netplan/netplanpb/plan.proto\"4\n" +
 	"\n" +
 	"ObjectInfo\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +

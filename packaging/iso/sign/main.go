@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"quorate/cluster"
-	"quorate/internal/osimage"
+	"quorate/host/boot/osimage"
 )
 
 func main() {

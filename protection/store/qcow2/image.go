@@ -12,7 +12,7 @@ import (
 	"fmt"
 	"io"
 
-	"quorate/internal/qcow2header"
+	"quorate/host/image/qcow2header"
 )
 
 // Sizes of the format.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"quorate/internal/catalog"
-	"quorate/internal/vmsetting"
 	"quorate/resources/vm"
+	"quorate/resources/vm/vmsetting"
 )
 
 // ErrRefused means that a VM cannot be changed as requested. Nothing was changed.

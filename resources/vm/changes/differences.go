@@ -7,8 +7,8 @@ import (
 
 	"quorate/internal/catalog"
 	"quorate/internal/message"
-	"quorate/internal/vmsetting"
 	"quorate/resources/vm"
+	"quorate/resources/vm/vmsetting"
 )
 
 // A Difference is a change that takes effect at a running VM's next start.

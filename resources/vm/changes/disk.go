@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"quorate/internal/catalog"
-	"quorate/internal/choice"
+	"quorate/internal/input/choice"
 	"quorate/resources/vm"
 )
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
+	"quorate/host/files/durable"
 	"quorate/internal/catalog"
-	"quorate/internal/durable"
 	"quorate/resources/vm"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"quorate/host/files/durable"
 	"quorate/internal/catalog"
-	"quorate/internal/durable"
 	"quorate/resources/vm"
 )
 

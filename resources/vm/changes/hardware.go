@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"quorate/internal/catalog"
-	"quorate/internal/vmsetting"
 	"quorate/resources/vm"
+	"quorate/resources/vm/vmsetting"
 )
 
 // Hardware is the part of a Set that changes the virtual hardware, and when the guest is frozen. Nil fields are left

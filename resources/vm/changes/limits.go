@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"quorate/internal/quantity"
+	"quorate/internal/input/quantity"
 	"quorate/resources/vm"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"quorate/host/files/durable"
 	"quorate/internal/catalog"
-	"quorate/internal/durable"
 	"quorate/resources/vm"
 )
 

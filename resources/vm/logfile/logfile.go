@@ -20,7 +20,7 @@ import (
 // are lost, and neither /run nor any daemon is affected.
 const (
 	// logOptions are options of tmpfs(5): a twentieth of the node's memory is enough for 8 MiB of logs
-	// (cluster/keeper) per 160 MiB of VM memory.
+	// (node/noded) per 160 MiB of VM memory.
 	logOptions = "size=5%,mode=0700"
 	// maxConsoleLog is the size in bytes from which a console log is renamed to console.log.1 when
 	// its VM starts.

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
-	"quorate/internal/durable"
+	"quorate/host/files/beneath"
+	"quorate/host/files/durable"
 	"quorate/resources/vm"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"quorate/internal/beneath"
+	"quorate/host/files/beneath"
 	"quorate/resources/vm"
 	"quorate/resources/vm/qemuimg"
 )

@@ -1,6 +1,6 @@
 // Package overlay makes, merges and removes the files of a VM's checkpoints.
 //
-// It is called by cluster/checkpoint, which knows from the database what is to be done, and in which
+// It is called by node/agent/checkpoint, which knows from the database what is to be done, and in which
 // order. All files are in the directory checkpoints of the VM, and begin with a number:
 //
 //	index.json   the checkpoints, and the overlays with which the machine starts
@@ -23,8 +23,8 @@ import (
 	"slices"
 	"strconv"
 
-	"quorate/internal/beneath"
-	"quorate/internal/durable"
+	"quorate/host/files/beneath"
+	"quorate/host/files/durable"
 	"quorate/resources/vm"
 	"quorate/resources/vm/qemuimg"
 )

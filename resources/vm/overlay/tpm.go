@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"quorate/internal/beneath"
-	"quorate/internal/durable"
+	"quorate/host/files/beneath"
+	"quorate/host/files/durable"
 	"quorate/resources/vm"
 )
 

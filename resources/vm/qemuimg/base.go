@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"quorate/internal/qcow2header"
+	"quorate/host/image/qcow2header"
 )
 
 // Base is an image's backing file. An empty path means that there is none.

@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/image"
-	"quorate/internal/tempdir"
+	"quorate/host/files/tempdir"
+	"quorate/host/image"
 )
 
 // inspectTimeout is how long qemu-img may take to examine an image.

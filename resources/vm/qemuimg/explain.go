@@ -9,8 +9,8 @@ import (
 	"strings"
 	"syscall"
 
-	"quorate/internal/beneath"
-	"quorate/internal/image"
+	"quorate/host/files/beneath"
+	"quorate/host/image"
 )
 
 // innerName matches what qemu-img calls the image and its parts: a list of options, a description in JSON, or a path in its own root.

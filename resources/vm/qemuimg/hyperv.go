@@ -8,9 +8,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"quorate/internal/beneath"
-	"quorate/internal/image"
-	"quorate/internal/vhd"
+	"quorate/host/files/beneath"
+	"quorate/host/image"
+	"quorate/host/image/vhd"
 )
 
 // Sectors are the sizes of a disk's sectors, in bytes.

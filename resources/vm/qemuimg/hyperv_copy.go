@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
 
-	"quorate/internal/sparse"
-	"quorate/internal/vhd"
+	"quorate/host/files/sparse"
+	"quorate/host/image/vhd"
 )
 
 // buffersOfCopy is how many pieces of a disk can be between the reader and the writer.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/image"
-	"quorate/internal/testkit/vhdtest"
+	"quorate/host/image"
+	"quorate/test/kit/vhdtest"
 )
 
 func must(t testing.TB, err error) {
@@ -104,7 +104,7 @@ func TestChainIsCopiedAndServed(t *testing.T) {
 	must(t, <-served)
 }
 
-// BenchmarkVHDX copies a plain VHDX with 256 MiB of data, with internal/vhd and with qemu-img.
+// BenchmarkVHDX copies a plain VHDX with 256 MiB of data, with host/image/vhd and with qemu-img.
 func BenchmarkVHDX(b *testing.B) {
 	data := randomBytes(256 << 20)
 	for name, size := range map[string]int64{"full": 256 << 20, "thin": 32 << 30} {

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"syscall"
 
-	"quorate/internal/image"
-	"quorate/internal/sparse"
-	"quorate/internal/vhd"
+	"quorate/host/files/sparse"
+	"quorate/host/image"
+	"quorate/host/image/vhd"
 )
 
 // copyBuffer is how much of an image is copied at once, in bytes.

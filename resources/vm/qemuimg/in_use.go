@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/image"
+	"quorate/host/image"
 )
 
 var errBeingWritten = fmt.Errorf("%w: another program is writing to it: shut its VM down first", image.ErrUnfit)

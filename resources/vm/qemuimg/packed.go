@@ -11,8 +11,8 @@ import (
 	"io"
 	"os"
 
-	"quorate/internal/image"
-	"quorate/internal/sparse"
+	"quorate/host/files/sparse"
+	"quorate/host/image"
 )
 
 // Packed is an image that an appliance has compressed, split into chunks, or both (File_Type in the OVF schema, DSP8023).

@@ -3,7 +3,7 @@
 // It is called by resources/vm. qemu-img sees only the files that it is given and its own program with its
 // libraries, because an image can name any other file, and its author may know a vulnerability of
 // qemu-img. It has no network, sees no other processes, and has none of root's privileges. The disks of Hyper-V
-// are read by internal/vhd instead.
+// are read by host/image/vhd instead.
 package qemuimg
 
 import (
@@ -20,7 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/child"
+	"quorate/host/system/child"
 )
 
 // Command is a call of qemu-img.

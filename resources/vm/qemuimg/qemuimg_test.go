@@ -6,7 +6,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"quorate/internal/fullfs"
+	"quorate/test/kit/fullfs"
 )
 
 // TestRunLeavesNoFileInUse removes a file as soon as qemu-img has seen it. An import does that with a disk that has filled its volume,

@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"quorate/internal/image"
+	"quorate/host/image"
 )
 
 // Limits of a VMware disk with snapshots. VMware supports chains of 32, but allows longer ones.

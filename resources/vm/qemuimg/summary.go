@@ -5,8 +5,8 @@ import (
 	"slices"
 	"syscall"
 
-	"quorate/internal/beneath"
-	"quorate/internal/vhd"
+	"quorate/host/files/beneath"
+	"quorate/host/image/vhd"
 )
 
 // Summary is what the files of an image show, as far as they are found. Open reports what is missing or damaged.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"regexp"
 
-	"quorate/internal/image"
+	"quorate/host/image"
 )
 
 // unsupported matches the errors of a qemu-img that was built without a format, or without zstd for qcow2

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/internal/image"
+	"quorate/host/image"
 )
 
 func TestFormatThatTheBuildLacksIsRefusedWithARemedy(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/beneath"
-	"quorate/internal/child"
-	"quorate/internal/durable"
+	"quorate/host/files/beneath"
+	"quorate/host/files/durable"
+	"quorate/host/system/child"
 )
 
 // A VM's TPM is a separate process, swtpm, which serves the VM's QEMU and exits with it. Its state is in

@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/netbridge"
+	"quorate/host/network/netbridge"
 )
 
 // flags are the flags of a VM's tap: only frames, with the header that offloads need.

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 	"quorate/resources/vm"
 	"quorate/test/lab/guest"
 )

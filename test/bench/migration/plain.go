@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"quorate/internal/qmp"
+	"quorate/host/qemu/qmp"
 )
 
 // plain migrates directly between two QEMUs. The target is started with -S too, and resumed as soon as both

@@ -7,8 +7,8 @@ import (
 	"syscall"
 
 	"quorate/csv/volume"
-	"quorate/disk"
-	"quorate/disk/file"
+	"quorate/host/disk"
+	"quorate/host/disk/file"
 )
 
 // The volume has files of 62 TiB, with inodes from firstIno on. Their extents alternate on the LUN, and ten

@@ -19,8 +19,8 @@ import (
 	"quorate/csv"
 	"quorate/csv/coordinator"
 	"quorate/csv/csvpb"
-	"quorate/disk"
-	"quorate/disk/iscsi"
+	"quorate/host/disk"
+	"quorate/host/disk/iscsi"
 )
 
 // writers is the number of clients that write to new space, each to a file of its own.

@@ -17,7 +17,7 @@ import (
 	"sync"
 	"time"
 
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 	"quorate/test/lab"
 	"quorate/test/lab/box"
 )

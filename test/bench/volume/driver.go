@@ -14,8 +14,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"quorate/disk/iscsi"
-	"quorate/internal/qemudisk"
+	"quorate/host/disk/iscsi"
+	"quorate/resources/vm"
 	"quorate/test/lab/tgt"
 )
 
@@ -94,7 +94,7 @@ func (b *bench) addVolume(program string, lun int, latency time.Duration, otherE
 	args := []string{
 		"-kind", kindCoordinator, "-id", strconv.Itoa(lun), "-url", iscsi.URL(portal, iqn, lun), "-path", path, "-sock", path + ".sock",
 	}
-	name, engines := filepath.Base(program), []string{qemudisk.AIO}
+	name, engines := filepath.Base(program), []string{vm.AIO}
 	if program == thisProgram {
 		name, engines = "volume", append(engines, otherEngines...)
 	}

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"quorate/disk"
+	"quorate/host/disk"
 )
 
 // fileSize is the size of the file that a node reads and writes, in bytes.

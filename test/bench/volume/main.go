@@ -7,7 +7,7 @@
 // on the host affects all methods alike. A measurement that fails is printed as failed, and fails the run.
 //
 // Two more tables compare small requests of QEMU on a volume with QEMU's driver, with and without latency at the
-// target. QEMU gets the options of VMs, from internal/qemudisk.
+// target. QEMU gets the options of VMs, from resources/vm.
 //
 // Everything runs in private namespaces, whose processes and mounts end with this program. Each node is one
 // process with a session, gate, client and mount, like noded and at its priority; the first also has the

@@ -19,9 +19,9 @@ import (
 	"quorate/csv/coordinator"
 	"quorate/csv/mount"
 	"quorate/csv/volume"
-	"quorate/disk"
-	"quorate/disk/iscsi"
-	"quorate/internal/sysmon"
+	"quorate/host/disk"
+	"quorate/host/disk/iscsi"
+	"quorate/node/noded/sysmon"
 )
 
 // Kinds of nodes.

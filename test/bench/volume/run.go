@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"quorate/disk/iscsi"
-	"quorate/internal/qemudisk"
+	"quorate/host/disk/iscsi"
+	"quorate/resources/vm"
 	"quorate/test/lab/tgt"
 )
 
@@ -181,7 +181,7 @@ func (b *bench) start(ctx context.Context, blank string) error {
 		{name: bareLUN, do: alone.ask},
 		mounted("volume", true, path("n1")),
 		mounted("two nodes", true, path("n1"), path("n2")),
-		qemu(qemuOnVolume, "-i", qemudisk.AIO, file(path("n1"), 0)),
+		qemu(qemuOnVolume, "-i", vm.AIO, file(path("n1"), 0)),
 		qemu(qemuOnLUN, iscsi.URL(portal, iqn, lunQEMU)),
 	}
 	if dir, err := gluster(ctx, b.dir); err != nil {

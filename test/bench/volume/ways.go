@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/mounttable"
+	"quorate/host/mounts/mounttable"
 )
 
 // way is one method of accessing the data.

@@ -22,7 +22,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/testkit/wait"
+	"quorate/test/kit/wait"
 	"quorate/test/lab"
 	"quorate/test/lab/box"
 )

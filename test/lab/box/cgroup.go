@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"quorate/internal/mounttable"
+	"quorate/host/mounts/mounttable"
 
 	"golang.org/x/sys/unix"
 )

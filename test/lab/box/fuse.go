@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"quorate/internal/mounttable"
+	"quorate/host/mounts/mounttable"
 
 	"golang.org/x/sys/unix"
 )

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 )
 
 func TestBuild(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate/internal/testkit/skip"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/minivm"
 	"quorate/test/lab/tgt"
 	"quorate/test/lab/tgt/tgttest"

@@ -14,7 +14,7 @@ import (
 	errors "errors"
 	http "net/http"
 	apipb "quorate/cluster/api/apipb"
-	netplanpb "quorate/internal/netplan/netplanpb"
+	netplanpb "quorate/host/network/netplan/netplanpb"
 	strings "strings"
 )
 

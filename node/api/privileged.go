@@ -1,0 +1,124 @@
+package api
+
+import (
+	"context"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/access"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/rpcerr"
+	"quorate/node/agent/witnessdir"
+	"quorate/node/member"
+	"quorate/resources"
+)
+
+// privileged refuses requests whose rpc access.Guard allows, but whose contents only root may send.
+func (h *API) privileged(next connect.UnaryFunc) connect.UnaryFunc {
+	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
+		var err error
+		if access.CallerOf(ctx).Role != access.Root {
+			switch r := r.Any().(type) {
+			case *apipb.ResourceSetRequest:
+				err = h.harmlessResource(ctx, r)
+			case *apipb.ResourceRemoveRequest:
+				err = h.harmlessRemoval(ctx, r)
+			case *apipb.FenceSetRequest:
+				err = h.harmlessFence(r)
+			case *apipb.QuorumSetRequest:
+				if witnessdir.IsExport(r.Share) {
+					err = connect.NewError(connect.CodePermissionDenied, catalog.WitnessExportNeedsRoot.Err())
+				}
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		return next(ctx, r)
+	}
+}
+
+// askedByRoot reports whether root on a node, or an owner as root, has made a request, here or on the node that forwards it. A node
+// vouches only for its own root.
+func (h *API) askedByRoot(ctx context.Context) (is bool) {
+	caller := access.CallerOf(ctx)
+	if caller.Role == access.Node && caller.Owner {
+		return true
+	}
+	node, named := strings.CutPrefix(caller.For, "root@")
+	m := h.current()
+	if caller.Role != access.Node || !named || caller.ForUser || m == nil {
+		return caller.Role == access.Root
+	}
+	m.DB.View(func(s *pb.State) { is = s.Nodes[caller.Node].GetName() == node })
+	return is
+}
+
+// harmlessResource refuses resource settings that only root may make. It writes the resource's type into the
+// request, so that the database refuses the command if the local replica was stale and the type differs.
+func (h *API) harmlessResource(ctx context.Context, r *apipb.ResourceSetRequest) error {
+	if !r.Add && len(r.Settings) == 0 {
+		return nil
+	}
+	m, err := h.member()
+	if err != nil {
+		return err
+	}
+	member.ReadType(r) // check the same type that the handler will use
+	if !r.Add && r.Type == "" {
+		have := m.ResourcesOf(r.Group, r.Name)
+		if len(have) == 0 {
+			return rpcerr.NotFound(catalog.GroupLacksResource.Err(r.Group, r.Name))
+		}
+		r.Type = have[0].Type
+	}
+	typ, _ := resources.TypeNamed(r.Type) // no setting is harmless in an unknown type
+	if typ.Places {
+		if err := m.Barrier(ctx); err != nil {
+			return err
+		}
+		return m.PlacesAllowed(resourceSet(r))
+	}
+	if typ.Harmless(r.Settings) {
+		return nil
+	}
+	if r.Add {
+		return connect.NewError(connect.CodePermissionDenied, catalog.ResourceAddNeedsRoot.Err(r.Type))
+	}
+	return connect.NewError(connect.CodePermissionDenied, catalog.ResourceChangeNeedsRoot.Err(r.Type))
+}
+
+// harmlessRemoval refuses the removal of a disk after which a share would export a directory of the server.
+func (h *API) harmlessRemoval(ctx context.Context, r *apipb.ResourceRemoveRequest) error {
+	m, err := h.member()
+	if err != nil {
+		return err
+	}
+	if err := m.Barrier(ctx); err != nil {
+		return err
+	}
+	return m.RemovalAllowed(r.Group, r.Name)
+}
+
+// harmlessFence refuses a change of the fence agent or of its options, which only root may make.
+func (h *API) harmlessFence(r *apipb.FenceSetRequest) error {
+	m, err := h.member()
+	if err != nil {
+		return err
+	}
+	id := m.ID.NodeID
+	if r.Node != "" {
+		if id, err = m.NodeNamed(r.Node); err != nil {
+			return err
+		}
+	}
+	agent := ""
+	m.DB.View(func(s *pb.State) { agent = s.Nodes[id].GetPower().GetAgent() })
+	if r.Agent == "" || r.Agent == agent && len(r.Options) == 0 {
+		return nil
+	}
+	return connect.NewError(connect.CodePermissionDenied, catalog.FenceAgentNeedsRoot.Err())
+}

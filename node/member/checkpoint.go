@@ -1,0 +1,322 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	"quorate/cluster/answer"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/names"
+	"quorate/internal/catalog"
+	"quorate/internal/rpcerr"
+	"quorate/node/agent/checkpoint"
+	"quorate/resources"
+	"quorate/resources/vm"
+	"quorate/resources/vm/hostfile"
+	"quorate/resources/vm/overlay"
+)
+
+// checkpointFolderTimeout is how long a checkpoint query waits for the VM's directory or its owner.
+const checkpointFolderTimeout = 3 * time.Second
+
+// inFolder runs a function that reads a VM's directory, and times out if the volume hangs.
+func inFolder(ctx context.Context, read func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, checkpointFolderTimeout)
+	defer cancel()
+	silent := func() error { return connect.NewError(connect.CodeUnavailable, catalog.VMVolumeSilentHere.Err()) }
+	_, err := hostfile.AwaitOr(ctx, func() (struct{}, error) { return struct{}{}, read(ctx) }, nil, silent)
+	return err
+}
+
+// withCheckpoints returns a copy of a VM's group, after the database has adopted the checkpoints in its
+// directory.
+func (m *Member) withCheckpoints(ctx context.Context, name string) (*pb.Group, error) {
+	g, err := m.machineNamed(name)
+	if err != nil {
+		return nil, err
+	}
+	folder := m.HomeOf(g.Name)
+	err = inFolder(ctx, func(ctx context.Context) error { _, err := m.Checkpoints.Adopt(ctx, name, folder); return err })
+	if err != nil {
+		return g, err
+	}
+	return m.machineNamed(name)
+}
+
+// machineNamed returns a copy of a highly available VM's group.
+func (m *Member) machineNamed(name string) (g *pb.Group, err error) {
+	m.DB.View(func(s *pb.State) { g = proto.CloneOf(s.Groups[name]) })
+	switch {
+	case g == nil:
+		return nil, rpcerr.NotFound(catalog.NoHighlyAvailableVM.Err(name))
+	case g.Type != cluster.TypeVM:
+		return nil, rpcerr.Refused(catalog.CheckpointNeedsVM.Err(name))
+	}
+	return g, nil
+}
+
+// checkpointNamed finds a checkpoint by name, ignoring case. An empty name means the current checkpoint.
+func checkpointNamed(g *pb.Group, name string) (*pb.Checkpoint, error) {
+	usable := cluster.UsableCheckpoints(g.Checkpoints)
+	for _, c := range usable {
+		if resources.SameLabel(c.Name, name) || name == "" && c.Id == answer.CurrentCheckpoint(g.Checkpoints) {
+			return c, nil
+		}
+	}
+	if len(usable) == 0 {
+		return nil, rpcerr.NotFound(catalog.NoCheckpointsYet.Err(g.Name))
+	}
+	return nil, rpcerr.NotFound(catalog.NoSuchCheckpoint.Err(g.Name, name))
+}
+
+// RenameCheckpoint gives a checkpoint another name.
+func (m *Member) RenameCheckpoint(ctx context.Context, r *apipb.CheckpointRenameRequest) (*apipb.CheckpointRenameResponse, error) {
+	g, err := m.withCheckpoints(ctx, r.Name)
+	if err != nil {
+		return nil, err
+	}
+	c, err := checkpointNamed(g, names.Clean(r.Checkpoint))
+	if err != nil {
+		return nil, err
+	}
+	rename := &pb.CheckpointRename{Group: g.Name, Id: c.Id, Name: names.Clean(r.NewName)}
+	_, err = m.Propose(ctx, &pb.Command{Kind: &pb.Command_CheckpointRename{CheckpointRename: rename}})
+	return &apipb.CheckpointRenameResponse{Checkpoint: c.Name, NewName: rename.Name}, err
+}
+
+// ListCheckpoints returns the checkpoints of a VM. Sizes are missing if its directory is unreachable, and
+// merge progress if its owner is.
+func (m *Member) ListCheckpoints(ctx context.Context, name string, askOwner bool) (*apipb.CheckpointListResponse, error) {
+	g, err := m.withCheckpoints(ctx, name)
+	if g == nil {
+		return nil, err
+	}
+	if askOwner && g.Owner != m.ID.NodeID && g.Checkpoints.GetWork() != 0 {
+		if there, done, err := m.ClusterOf(g.Owner); err == nil {
+			defer done()
+			ctx, cancel := context.WithTimeout(ctx, checkpointFolderTimeout)
+			defer cancel()
+			if res, err := there.CheckpointList(ctx, connect.NewRequest(&apipb.CheckpointListRequest{Name: name})); err == nil {
+				return res.Msg, nil
+			}
+		}
+	}
+	measured := make(chan overlay.Usage, 1)
+	folder := m.HomeOf(name)
+	if err == nil && len(g.Checkpoints.GetList()) > 0 {
+		_ = inFolder(ctx, func(context.Context) error { u, err := overlay.Measure(folder); measured <- u; return err })
+	}
+	var used overlay.Usage
+	select {
+	case used = <-measured:
+	default:
+	}
+	out := answer.Checkpoints(g, used.Layers, used.States)
+	out.MergedBytes, out.MergeBytes = m.Checkpoints.Merging(name)
+	return out, nil
+}
+
+// CreateCheckpoint creates a checkpoint, and waits until it is complete.
+func (m *Member) CreateCheckpoint(ctx context.Context, r *apipb.CheckpointCreateRequest) (*apipb.CheckpointInfo, error) {
+	if _, err := m.withCheckpoints(ctx, r.Name); err != nil {
+		return nil, err
+	}
+	id, err := m.requestOfOwner(ctx, r.Name, &pb.Command{
+		Kind: &pb.Command_CheckpointCreate{CheckpointCreate: &pb.CheckpointCreate{
+			Group: r.Name, Name: r.Checkpoint, Memory: r.Memory, Freeze: r.Freeze,
+		}},
+	})
+	if err != nil {
+		return nil, err
+	}
+	list, err := m.ListCheckpoints(ctx, r.Name, false)
+	for _, c := range list.GetCheckpoints() {
+		if c.Id == id {
+			return c, nil
+		}
+	}
+	return nil, errors.Join(connect.NewError(connect.CodeAborted, catalog.CheckpointGone.Err(r.Name)), err)
+}
+
+// requestOfOwner proposes a checkpoint request for a VM, and waits until the VM's owner has executed it.
+func (m *Member) requestOfOwner(ctx context.Context, name string, cmd *pb.Command) (id uint64, err error) {
+	res, err := m.Propose(ctx, cmd)
+	if err != nil {
+		return 0, err
+	}
+	return res.Number, m.Until(ctx, m.StateTime(name), "the owner of "+name+" has changed its checkpoints", func(s *pb.State) (bool, error) {
+		cp := s.Groups[name].GetCheckpoints()
+		if cp.GetFailed() == res.Number {
+			what := catalog.CheckpointNotCreated.With(name)
+			if cmd.GetCheckpointRevert() != nil {
+				what = catalog.NotRevertedAndOff.With(name)
+			}
+			return false, rpcerr.Refused(catalog.WithCause.Err(what, cp.CodedFailedWhy.Text(cp.FailedWhy)))
+		}
+		// The work that executed the request must have ended too, unless more work follows immediately.
+		_, merges := cluster.NextMerge(cp)
+		return cp.GetRequest().GetId() != res.Number && (cp.GetWork() == 0 || merges || cp.GetRequest() != nil), nil
+	})
+}
+
+// RevertCheckpoint reverts a VM to a checkpoint and, if the VM should run, waits until it is running again.
+func (m *Member) RevertCheckpoint(ctx context.Context, r *apipb.CheckpointRevertRequest) (*apipb.CheckpointRevertResponse, error) {
+	g, err := m.withCheckpoints(ctx, r.Name)
+	if err != nil {
+		return nil, err
+	}
+	to, err := checkpointNamed(g, r.Checkpoint)
+	if err != nil {
+		return nil, err
+	}
+	entry, err := m.revert(ctx, g, to, &pb.CheckpointRevert{Group: r.Name, Id: to.Id, StayOff: r.StayOff, WithoutMemory: r.WithoutMemory})
+	if err != nil {
+		return nil, err
+	}
+	info, err := m.GroupInfo(r.Name)
+	return &apipb.CheckpointRevertResponse{Checkpoint: to.Name, Group: info, Trash: entry}, err
+}
+
+// revert checks and executes a revert. It returns the trash entry with the discarded state, if any.
+func (m *Member) revert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, revert *pb.CheckpointRevert) (entry string, err error) {
+	if err := m.checkRevert(ctx, g, to, revert); err != nil {
+		return "", err
+	}
+	name := g.Name
+	id, err := m.requestOfOwner(ctx, name, &pb.Command{Kind: &pb.Command_CheckpointRevert{CheckpointRevert: revert}})
+	if err != nil {
+		return "", err
+	}
+	entry = m.KeptInTrash(g.Volume, checkpoint.TrashID(name, cluster.CheckpointOf(g.Checkpoints, g.Checkpoints.Current), id))
+	err = m.Until(ctx, m.StateTime(name), name+" runs again", func(s *pb.State) (bool, error) {
+		g := s.Groups[name]
+		if g.GetStatus().GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Restarts > 0 {
+			return false, rpcerr.Refused(catalog.RevertedButNotStarted.Err(name, to.Name, g.Status.CodedDetail.Text(g.Status.Detail)))
+		}
+		return g.GetDesire() != pb.Desire_DESIRE_STARTED || g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE ||
+			!cluster.CodedStartHeld(s, g).IsZero(), nil
+	})
+	if err != nil && entry != "" {
+		err = catalog.PreviousDisksInTrash.Err(err, entry)
+	}
+	return entry, err
+}
+
+// DeleteCheckpoints deletes checkpoints of a VM, and returns their names. Their layers are merged afterwards.
+func (m *Member) DeleteCheckpoints(ctx context.Context, r *apipb.CheckpointDeleteRequest) (names []string, err error) {
+	g, err := m.withCheckpoints(ctx, r.Name)
+	if err != nil {
+		return nil, err
+	}
+	if r.All == (len(r.Checkpoints) > 0) {
+		return nil, connect.NewError(connect.CodeInvalidArgument, catalog.CheckpointsToDeleteMissing.Err())
+	}
+	var chosen []*pb.Checkpoint
+	if r.All {
+		chosen = cluster.UsableCheckpoints(g.Checkpoints)
+	}
+	for _, name := range r.Checkpoints {
+		if name == "" {
+			return nil, connect.NewError(connect.CodeInvalidArgument, catalog.CheckpointNameEmpty.Err())
+		}
+		c, err := checkpointNamed(g, name)
+		if err != nil {
+			return nil, err
+		}
+		chosen = append(chosen, c)
+	}
+	del := &pb.CheckpointDelete{Group: r.Name}
+	for _, c := range chosen {
+		del.Ids, names = append(del.Ids, c.Id), append(names, c.Name)
+	}
+	if len(chosen) > 0 {
+		_, err = m.Propose(ctx, &pb.Command{Kind: &pb.Command_CheckpointDelete{CheckpointDelete: del}})
+	}
+	return names, err
+}
+
+// revertPatience is how long a change waits for the last step of a revert, which writes a few small files.
+const revertPatience = 30 * time.Second
+
+// UntilRevertIsWritten waits until the directory of a VM on this node has its last revert. The task of a revert ends at its commit,
+// and the owner then rewrites the settings with a new generation ID: a change meanwhile would undo that, or be lost.
+func (m *Member) UntilRevertIsWritten(ctx context.Context, name, folder string) error {
+	var top, reverted uint64
+	m.DB.View(func(s *pb.State) {
+		cp := s.Groups[name].GetCheckpoints()
+		top, reverted = cp.GetTop(), cp.GetReverted()
+	})
+	if reverted == 0 || top != reverted {
+		return nil
+	}
+	deadline := time.After(revertPatience)
+	for {
+		// With an index that cannot be read, the owner does not rewrite the settings either.
+		if index, err := m.Checkpoints.Folders.Index(ctx, folder); err != nil || index.GetReverted() == reverted {
+			return ctx.Err()
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-deadline:
+			return rpcerr.Refused(catalog.CheckpointIndexPending.Err(name))
+		case <-time.After(lanePoll):
+		}
+	}
+}
+
+// FlattenFor prepares the clone of a VM that may have checkpoints. The clone is made from the named
+// checkpoint, or from the current state if name is empty.
+func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name string) error {
+	if err := vm.CheckComplete(c.From); err != nil { // the database knows that only of a VM that is highly available
+		return rpcerr.Refused(err)
+	}
+	if name == "" {
+		cp, err := m.Checkpoints.Folders.Index(ctx, c.From)
+		if g, _ := m.machineNamed(machine); g != nil && cluster.CheckpointsUnsettled(g) {
+			return rpcerr.Refused(catalog.CheckpointIndexPending.Err(machine))
+		}
+		if len(cp.GetList()) > 0 {
+			c.FlattenAnnexed = flattenAnnexed(c.From, cp, cluster.PresentLayers(cp))
+			c.Flatten = func(ctx context.Context, to string, copied func(done, total int64)) error {
+				return checkpoint.DisksOf(c.From, cp).Flatten(ctx, cluster.PresentLayers(cp), to, copied)
+			}
+		}
+		return err
+	}
+	g, err := m.withCheckpoints(ctx, machine)
+	if err != nil {
+		return err
+	}
+	of, err := checkpointNamed(g, name)
+	if err != nil {
+		return err
+	}
+	c.Frozen, c.FlattenAnnexed = true, flattenAnnexed(c.From, g.Checkpoints, cluster.LayersOf(g.Checkpoints, of.Id))
+	c.Flatten = func(ctx context.Context, to string, copied func(done, total int64)) error {
+		err := checkpoint.DisksOf(c.From, g.Checkpoints).Flatten(ctx, cluster.LayersOf(g.Checkpoints, of.Id), to, copied)
+		if err == nil {
+			err = overlay.RestoreTPM(c.From, of.Id, to)
+		}
+		// A merge changes the layers of a checkpoint only after the checkpoint was deleted.
+		now, nowErr := m.GroupNow(ctx, machine)
+		if still := cluster.CheckpointOf(now.GetCheckpoints(), of.Id); nowErr == nil && (still == nil || still.Deleted) {
+			return catalog.CheckpointDeletedInCopy.Err(of.Name)
+		}
+		return errors.Join(err, nowErr)
+	}
+	return nil
+}
+
+// flattenAnnexed returns vm.Clone.FlattenAnnexed for these layers.
+func flattenAnnexed(folder string, cp *pb.Checkpoints, layers []uint64) func(context.Context, map[string]string, func(int64, int64)) error {
+	return func(ctx context.Context, targets map[string]string, copied func(done, total int64)) error {
+		return checkpoint.DisksOf(folder, cp).FlattenTo(ctx, layers, targets, copied)
+	}
+}

@@ -1,0 +1,26 @@
+package member
+
+import (
+	"quorate/cluster/api/apipb"
+	"quorate/host/disk/san"
+)
+
+// TargetsOf converts SAN targets into API messages.
+func TargetsOf(list []san.Target) []*apipb.SanTarget {
+	var out []*apipb.SanTarget
+	for _, t := range list {
+		st := &apipb.SanTarget{Iqn: t.IQN, Portals: t.Portals, Error: t.Error, Favourite: t.Favourite, Withheld: t.Withheld}
+		for _, l := range t.LUNs {
+			st.Luns = append(st.Luns, lunOf(l))
+		}
+		out = append(out, st)
+	}
+	return out
+}
+
+func lunOf(l san.LUN) *apipb.Lun {
+	return &apipb.Lun{
+		Url: l.URL, Id: l.ID, Serial: l.Serial, Vendor: l.Vendor, Product: l.Product, Size: l.Size, BlockSize: int32(l.BlockSize),
+		Holds: l.Holds, HostId: l.HostID,
+	}
+}

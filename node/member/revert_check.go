@@ -1,0 +1,152 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
+	"quorate/internal/rpcerr"
+	"quorate/node/agent"
+	"quorate/node/agent/checkpoint"
+	"quorate/resources/vm"
+	"quorate/resources/vm/overlay"
+)
+
+// revertSpace is the free space that a revert needs for each new overlay, and for the index, in bytes. An
+// empty overlay has 192 KiB and 16 KiB for each TiB of its disk, and a volume allocates in units of up to 1 MiB.
+const revertSpace = 2 << 20
+
+// CheckRevert refuses what RevertCheckpoint would refuse, and reports what would be lost.
+func (m *Member) CheckRevert(ctx context.Context, r *apipb.CheckpointRevertRequest) (*apipb.CheckpointRevertCheckResponse, error) {
+	g, err := m.withCheckpoints(ctx, r.Name)
+	if err != nil {
+		return nil, err
+	}
+	to, err := checkpointNamed(g, r.Checkpoint)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.checkRevert(ctx, g, to, &pb.CheckpointRevert{StayOff: r.StayOff, WithoutMemory: r.WithoutMemory}); err != nil {
+		return nil, err
+	}
+	out := &apipb.CheckpointRevertCheckResponse{Checkpoint: to.Name, LosesMemory: g.Saved != nil || g.Desire == pb.Desire_DESIRE_STARTED}
+	m.DB.View(func(s *pb.State) {
+		if out.NotKept, out.CodedNotKept = messagepb.Split(cluster.CodedRevertNotKept(s, g.Checkpoints)); out.NotKept == "" {
+			out.TrashKeepMs = cluster.TrashKeep(s).Milliseconds()
+		}
+	})
+	return out, nil
+}
+
+// checkRevert refuses a revert that would power a VM off, discard its state, and then fail.
+func (m *Member) checkRevert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, k *pb.CheckpointRevert) error {
+	folder := m.Folder(g.Volume, g.Folder)
+	var problems []message.Text
+	remedy := catalog.NothingChanged.With()
+	err := inFolder(ctx, func(context.Context) error { return m.checkRevertFiles(g, to, folder) })
+	switch {
+	case err != nil:
+		return err
+	case to.Memory != nil && !k.WithoutMemory:
+		problems, err = m.resumeProblems(ctx, g, to, folder)
+		remedy = message.Concat(remedy, catalog.RevertWithoutMemoryAdvice.With(g.Name, to.Name))
+	case g.Desire == pb.Desire_DESIRE_STARTED && !k.StayOff:
+		problems = m.bootProblems(ctx, g, folder)
+		remedy = message.Concat(remedy, catalog.StopFirstAdvice.With())
+	}
+	if len(problems) > 0 {
+		return rpcerr.Refused(catalog.RevertCouldNotRun.Err(g.Name, to.Name, message.Join(problems, "; "), remedy))
+	}
+	return err
+}
+
+// checkRevertFiles refuses a revert whose layers are incomplete, or for whose new files there is no space.
+func (m *Member) checkRevertFiles(g *pb.Group, to *pb.Checkpoint, folder string) error {
+	disks := checkpoint.DisksOf(folder, g.Checkpoints)
+	for _, path := range disks.Paths(cluster.LayersOf(g.Checkpoints, to.Id)) {
+		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+			// A merge may just have removed the file.
+			if now, _ := m.machineNamed(g.Name); now.GetCheckpoints().GetRevision() == g.Checkpoints.Revision {
+				return rpcerr.Refused(catalog.CheckpointFileMissing.Err(to.Name, g.Name, path))
+			}
+		}
+	}
+	need := int64(len(disks.All)+1) * revertSpace
+	if free, err := m.Bin(g.Volume).AvailableFor(need); err == nil && free < need {
+		return rpcerr.Refused(catalog.RevertNeedsSpace.Err(g.Volume, g.Name, need>>20, free>>10))
+	}
+	if err := m.PrepareTrash(g.Volume); err != nil {
+		return connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	return nil
+}
+
+// resumeProblems lists why a VM's owner cannot resume from the memory of a checkpoint.
+func (m *Member) resumeProblems(ctx context.Context, g *pb.Group, to *pb.Checkpoint, folder string) ([]message.Text, error) {
+	path := overlay.StatePath(folder, to.Id)
+	then, err := agent.Awaited(ctx, func() (vm.Settings, error) { return vm.StateSettings(path) })
+	if ctx.Err() != nil {
+		return nil, err
+	} else if err != nil {
+		return []message.Text{catalog.CheckpointMemoryMissing.With(path)}, nil //nolint:nilerr // the problem says it
+	}
+	then.Name = g.Name
+	place := vm.Place{Settings: then, Folder: folder}
+	problems, err := m.CodedStartProblems(ctx, place, to.Memory.By, g.Owner)
+	if err != nil {
+		return nil, catalog.ResumeUnchecked.Err(g.Name, err)
+	}
+	if other, shared := m.SharedWithOthers(place, g.Name); other != "" {
+		problems = append(problems, catalog.CheckpointIdentityTaken.With(shared, other))
+	}
+	if len(problems) > 0 {
+		return problems, nil
+	}
+	info := vm.StateInfo{Size: to.Memory.Size, CRC32C: to.Memory.Crc32C}
+	intact, err := agent.Awaited(ctx, func() (bool, error) { return info.Matches(path), nil })
+	if err == nil && !intact {
+		problems = append(problems, catalog.CheckpointMemoryDamaged.With(path))
+	}
+	return problems, err
+}
+
+// bootProblems lists the known reasons why a VM's owner cannot start it with its current settings.
+func (m *Member) bootProblems(ctx context.Context, g *pb.Group, folder string) (problems []message.Text) {
+	s, err := agent.Awaited(ctx, func() (vm.Settings, error) { return vm.Load(folder) })
+	if err != nil {
+		return []message.Text{catalog.SettingsUnreadable.With(strings.TrimPrefix(err.Error(), "vm: "))}
+	}
+	for _, had := range g.Checkpoints.Disks {
+		if !slices.ContainsFunc(s.Disks, func(d vm.Disk) bool { return d.Path == had.Path }) {
+			problems = append(problems, catalog.SettingsLackDisk.With(had.Path))
+		}
+	}
+	s.ISO = "" // a VM with checkpoints starts without a missing ISO image
+	place := vm.Place{Settings: s, Folder: folder}
+	more, _ := m.CodedStartProblems(ctx, place, nil, g.Owner) // if the node does not respond, the revert itself reports that
+	return append(problems, more...)
+}
+
+// SharedWithOthers returns a highly available VM other than self that has the UUID, a MAC address or a disk
+// of place, and the shared value.
+func (m *Member) SharedWithOthers(place vm.Place, self string) (other, shared string) {
+	all := m.Machines()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if shared := place.Shares(all[name]); shared != "" && name != self {
+			return name, shared
+		}
+	}
+	return m.RunsWithIdentityOf(self, place.Settings) // a running process may have different settings than its file
+}

@@ -1,0 +1,289 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/rules/notes"
+	"quorate/host/files/trash"
+	"quorate/internal/catalog"
+	"quorate/internal/hold"
+	"quorate/internal/message"
+	"quorate/internal/rpcerr"
+	"quorate/node/agent"
+	"quorate/node/agent/checkpoint"
+	"quorate/resources"
+	"quorate/resources/vm"
+	"quorate/resources/vm/changes"
+)
+
+// trashTimeout is how long the trash of one volume may take to be listed.
+const trashTimeout = 10 * time.Second
+
+// Trashed is an entry of the trash of a volume.
+type Trashed struct {
+	trash.Entry
+	Volume string
+}
+
+// Info describes an entry for the API. keep is how long the trash keeps entries.
+func (t Trashed) Info(keep time.Duration) *apipb.TrashEntry {
+	return &apipb.TrashEntry{
+		Id: t.ID, Volume: t.Volume, Kind: t.Kind, Machine: t.Machine, Uuid: t.UUID, Disk: t.Disk.Path, Checkpoint: t.Checkpoint.Name,
+		AtMs: t.Time.UnixMilli(), ExpiresMs: t.Time.Add(keep).UnixMilli(), Bytes: t.Bytes,
+	}
+}
+
+// ListTrash returns the entries on one volume, or on all for an empty name, oldest first. unreadable has a
+// message for each volume that is omitted.
+func (m *Member) ListTrash(ctx context.Context, only string) (all []Trashed, unreadable []string, err error) {
+	all, codedUnreadable, err := m.CodedListTrash(ctx, only)
+	return all, message.Strings(codedUnreadable), err
+}
+
+// CodedListTrash is ListTrash for texts with codes.
+func (m *Member) CodedListTrash(ctx context.Context, only string) (all []Trashed, unreadable []message.Text, err error) {
+	states := map[string]string{}
+	m.ViewAfterHandovers(func(s *pb.State) {
+		if only != "" {
+			_, err = VolumeFor(s, only)
+		}
+		for name, v := range s.Volumes {
+			if only == "" || name == only {
+				states[name] = v.Status[m.ID.NodeID].GetState()
+			}
+		}
+	})
+	for _, volume := range slices.Sorted(maps.Keys(states)) {
+		if state := states[volume]; state != "direct" && state != "redirected" {
+			unreadable = append(unreadable, catalog.VolumeUnavailable.With(volume, m.ID.NodeName))
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, trashTimeout)
+		entries, err := agent.Awaited(ctx, m.Bin(volume).List)
+		cancel()
+		if err != nil {
+			unreadable = append(unreadable, catalog.VolumeWithCause.With(volume, message.OfError(err)))
+		}
+		for _, e := range entries {
+			all = append(all, Trashed{e, volume})
+		}
+	}
+	slices.SortStableFunc(all, func(x, y Trashed) int { return x.Time.Compare(y.Time) })
+	return all, unreadable, err
+}
+
+// FindTrashed returns the entry with an ID, or the only entry of a VM.
+func (m *Member) FindTrashed(ctx context.Context, named, volume string) (Trashed, error) {
+	all, unreadable, err := m.CodedListTrash(ctx, volume)
+	if err != nil {
+		return Trashed{}, err
+	}
+	named = strings.TrimSpace(named)
+	found := slices.DeleteFunc(slices.Clone(all), func(t Trashed) bool { return !strings.EqualFold(t.ID, named) })
+	if len(found) == 0 && named != "" {
+		found = slices.DeleteFunc(all, func(t Trashed) bool { return t.WithMachine || !resources.SameLabel(t.Machine, named) })
+	}
+	switch len(found) {
+	case 1:
+		return found[0], nil
+	case 0:
+		return Trashed{}, CodedNoTrashEntry(named, unreadable)
+	}
+	var choices []message.Text
+	for _, t := range found {
+		choices = append(choices, catalog.TrashChoice.With(t.ID, t.Entry, t.Volume))
+	}
+	return Trashed{}, rpcerr.Invalid(catalog.TrashEntryAmbiguous.Err(named, message.Join(choices, ", ")))
+}
+
+// NoTrashEntry is the error for an entry that ListTrash did not find.
+func NoTrashEntry(named string, unreadable []string) error {
+	return CodedNoTrashEntry(named, message.Plains(unreadable))
+}
+
+// CodedNoTrashEntry is NoTrashEntry for texts with codes.
+func CodedNoTrashEntry(named string, unreadable []message.Text) error {
+	text := catalog.NoSuchTrashEntry.With(named)
+	return connect.NewError(connect.CodeNotFound, message.Join(append([]message.Text{text}, unreadable...), "; ").Err())
+}
+
+// NoteAs records an event of the catalogue in the name of the caller.
+func (m *Member) NoteAs(ctx context.Context, subject string, event message.Text) {
+	if _, err := m.Propose(context.WithoutCancel(ctx), notes.Command(subject, event)); err != nil {
+		m.Log.Warn("cannot record an event", zap.Stringer("event", event), zap.Error(err))
+	}
+}
+
+// NoteTrash records an event without a code, in the name of the caller.
+//
+// Deprecated: Use NoteAs.
+func (m *Member) NoteTrash(ctx context.Context, kind, subject, format string, args ...any) {
+	note := &pb.Note{Level: cluster.Info, Kind: kind, Subject: subject, Text: fmt.Sprintf(format, args...)}
+	if _, err := m.Propose(context.WithoutCancel(ctx), &pb.Command{Kind: &pb.Command_Note{Note: note}}); err != nil {
+		m.Log.Warn("cannot record an event", zap.String("event", note.Text), zap.Error(err))
+	}
+}
+
+// MachineEntry describes a VM that is about to go to the trash, with its policy and its rules.
+func (m *Member) MachineEntry(kind, name, folder string) trash.Entry {
+	settings, _ := vm.Load(folder) // a VM with damaged settings goes to the trash too
+	e := trash.Entry{Kind: kind, Machine: name, UUID: settings.UUID, Tenure: m.tenureOf(name)}
+	m.DB.View(func(s *pb.State) {
+		if s.Groups[name] == nil {
+			return
+		}
+		kept := &pb.State{Groups: map[string]*pb.Group{}, Affinities: map[string]*pb.Affinity{}}
+		for _, g := range s.Groups {
+			if g.Name == name || slices.Contains(g.Policy.GetAfter(), name) {
+				kept.Groups[g.Name] = &pb.Group{Name: g.Name, Policy: g.Policy}
+			}
+		}
+		for _, a := range s.Affinities {
+			if slices.Contains(a.Groups, name) {
+				kept.Affinities[a.Name] = a
+			}
+		}
+		e.Group, _ = protojson.Marshal(kept) // fails only for invalid UTF-8, which no command can contain
+	})
+	return e
+}
+
+// DeleteMachine moves the directory of a VM that has left the cluster to the trash, or deletes it. It returns
+// the ID of the trash entry, if any.
+func (m *Member) DeleteMachine(folder string, e trash.Entry) (id string, err error) {
+	volume := filepath.Base(filepath.Dir(folder))
+	if info, err := os.Lstat(folder); err != nil || !info.IsDir() {
+		return "", vm.Delete(folder) // Delete reports the problem
+	}
+	if id, err = m.Discard(volume, e, trash.Move(folder)); id == "" && err == nil {
+		return "", vm.Delete(folder)
+	}
+	return m.KeptInTrash(volume, id), err
+}
+
+// ReplaceVia returns a function for vm.FromPoint.Discard, which stores the ID of the new trash entry in id.
+func (m *Member) ReplaceVia(volume, name string, id *string) func(folder string) (string, error) {
+	return func(folder string) (movedTo string, err error) {
+		entry := m.MachineEntry(trash.Replaced, name, folder)
+		entry.ReplacedBy = m.committedRestoreOf(name)
+		if *id, err = m.Discard(volume, entry, trash.Move(folder)); *id == "" {
+			return "", err
+		}
+		hold.At(context.Background(), "exchange", name)
+		return m.Bin(volume).Content(*id), err
+	}
+}
+
+// committedRestoreOf returns the task of the restore that is in its last step for a VM, or 0.
+func (m *Member) committedRestoreOf(name string) (task uint64) {
+	m.DB.View(func(s *pb.State) {
+		for _, t := range s.Claims {
+			if t.Machine == name && t.Operation == pb.Operation_OPERATION_RESTORE && t.Committed {
+				task = t.Id
+			}
+		}
+	})
+	return task
+}
+
+// TrashDisk makes a change that deletes a disk move the file to a volume's trash instead. Afterwards entry
+// returns the ID of the trash entry, if any.
+func (m *Member) TrashDisk(volume string, c changes.Change) (_ changes.Change, entry func() string, err error) {
+	d := &diskDiscarder{m: m, volume: volume}
+	if k, is := c.(changes.RemoveDisk); is && k.Delete {
+		if err := m.PrepareTrash(volume); err != nil {
+			return nil, nil, rpcerr.Refused(err)
+		}
+		k.Trash = d
+		c = k
+	}
+	return c, func() string { return m.KeptInTrash(d.volume, d.id) }, nil
+}
+
+// diskDiscarder implements changes.Discarder.
+type diskDiscarder struct {
+	m      *Member
+	volume string
+	id     string // ID of the new trash entry
+}
+
+// Discard implements changes.Discarder.
+func (d *diskDiscarder) Discard(s vm.Settings, disk vm.Disk, path string) (kept bool, err error) {
+	d.volume = cmp.Or(d.m.VolumeOf(disk.Path), d.volume)
+	entry := diskEntry(s, disk)
+	entry.Tenure = d.m.tenureOf(s.Name)
+	d.id, err = d.m.Discard(d.volume, entry, trash.Move(path))
+	return d.id != "", err
+}
+
+// CheckpointsNow returns the checkpoints of a VM, or nil.
+func (m *Member) CheckpointsNow(ctx context.Context, name string) *pb.Checkpoints {
+	g, _ := m.withCheckpoints(ctx, name)
+	return g.GetCheckpoints()
+}
+
+// DropReverted deletes the trash entries that are based on just-deleted checkpoints of a VM, because the
+// merge changes the layers below those entries. had holds the checkpoints before the deletion.
+func (m *Member) DropReverted(ctx context.Context, name string, had *pb.Checkpoints) (ids []string) {
+	g, err := m.machineNamed(name)
+	if err != nil {
+		return nil
+	}
+	all, _, _ := m.CodedListTrash(ctx, "") // an entry that is missed here is refused by TrashRestore, and expires
+	all = slices.DeleteFunc(all, func(t Trashed) bool {
+		return t.Kind != trash.Reverted || checkpoint.BaseOf(had, t.Entry) == nil || checkpoint.BaseOf(g.Checkpoints, t.Entry) != nil
+	})
+	if len(all) == 0 {
+		return nil
+	}
+	settings, _ := vm.Load(m.Folder(g.Volume, g.Folder))
+	for _, t := range all {
+		// A copy of the VM's directory has the same checkpoints.
+		if strings.EqualFold(t.UUID, settings.UUID) && m.Bin(t.Volume).Delete(t.ID) == nil {
+			ids = append(ids, t.ID)
+			m.NoteAs(ctx, t.Volume, catalog.TrashEmptiedWithCheckpoint.With(t.Entry, t.Volume, t.Checkpoint.Name, t.ID))
+		}
+	}
+	return ids
+}
+
+// RestoreReverted restores the state that a revert discarded, by another revert. With check it changes
+// nothing. It returns the trash entry for the state that is discarded now, or why there would be none.
+func (m *Member) RestoreReverted(ctx context.Context, t Trashed, name string, check bool) (id, notKept string, err error) {
+	g, err := m.withCheckpoints(ctx, name)
+	if err != nil {
+		return "", "", err
+	}
+	base := checkpoint.BaseOf(g.Checkpoints, t.Entry)
+	if base == nil {
+		return "", "", rpcerr.Refused(catalog.BaseCheckpointGone.Err(t.Entry, t.Checkpoint.Name, name))
+	}
+	m.DB.View(func(s *pb.State) { notKept = cluster.RevertNotKept(s, g.Checkpoints) })
+	revert := &pb.CheckpointRevert{Group: name, Id: base.Id, WithoutMemory: true, Trash: t.Volume + "/" + t.ID}
+	if check {
+		return "", notKept, m.checkRevert(ctx, g, base, revert)
+	}
+	if id, err = m.revert(ctx, g, base, revert); err != nil {
+		return id, notKept, err
+	}
+	if err := m.Bin(t.Volume).Delete(t.ID); err != nil && !errors.Is(err, trash.ErrNoEntry) { // the entry still exists if it was copied
+		m.Log.Warn("a restored entry stays in the trash", zap.String("entry", t.ID), zap.Error(err))
+	}
+	return id, notKept, nil
+}

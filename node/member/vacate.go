@@ -1,0 +1,31 @@
+package member
+
+import (
+	"context"
+
+	"quorate/cluster"
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/node/member/vacate"
+	"quorate/quorum/witness"
+)
+
+// vacate frees a cluster disk for another use, and records what it removed. The disk must be claimed.
+func (m *Member) vacate(ctx context.Context, d *pb.Disk, force bool, c vacate.Content) error {
+	ctx, cancel := context.WithTimeout(ctx, vacate.Timeout)
+	defer cancel()
+	url := cluster.DiskURL(d, m.ID.NodeID)
+	lun, err := m.Server.SAN.Open(ctx, url, "format")
+	if err != nil {
+		return catalog.DiskUnopened.Err(url, err)
+	}
+	defer lun.Close()
+	if got := lun.Info().ID; got != d.Id {
+		return catalog.WitnessLUNReplaced.Err(url, got, d.Id)
+	}
+	removed, err := vacate.Empty(ctx, lun, m.ID.ClusterID, witness.Key(m.ID.ClusterID, m.ID.NodeID, 0), force, c)
+	if removed != "" {
+		m.Note(d.Name, catalog.DiskTaken.With(d.Name, removed))
+	}
+	return err
+}

@@ -1,0 +1,145 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/answer"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/api/apipb/apipbconnect"
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/rpcerr"
+	"quorate/node/agent"
+	"quorate/resources"
+	"quorate/resources/vm"
+)
+
+// VolumeFor returns the named volume, or the only volume if name is empty.
+func VolumeFor(s *pb.State, name string) (string, error) {
+	if name != "" {
+		if s.Volumes[name] == nil {
+			return "", rpcerr.NotFound(catalog.NoSuchVolume.Err(name))
+		}
+		return name, nil
+	}
+	switch names := slices.Sorted(maps.Keys(s.Volumes)); len(names) {
+	case 0:
+		return "", connect.NewError(connect.CodeFailedPrecondition, catalog.NoSharedVolume.Err())
+	case 1:
+		return names[0], nil
+	default:
+		return "", rpcerr.Invalid(catalog.VolumeAmbiguous.Err(message.ListOf(names, ", ")))
+	}
+}
+
+// Find returns the volume that contains a VM's directory.
+func (m *Member) Find(name, volume string) (string, error) {
+	if err := vm.CheckName(name); err != nil {
+		return "", connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	var volumes []string
+	states := map[string]string{}
+	m.ViewAfterHandovers(func(s *pb.State) {
+		volumes = slices.Sorted(maps.Keys(s.Volumes))
+		if g := s.Groups[name]; g.GetVolume() != "" { // another volume may hold a copy in progress
+			volumes = []string{g.Volume}
+		}
+		for _, v := range volumes {
+			states[v] = s.Volumes[v].Status[m.ID.NodeID].GetState()
+		}
+	})
+	for _, v := range volumes {
+		if volume != "" && v != volume {
+			continue
+		}
+		if err := agent.NotDirect(v, states[v]); err != nil {
+			return "", err
+		}
+		if _, err := os.Stat(vm.SettingsPath(m.Folder(v, name))); err == nil {
+			return v, nil
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return "", catalog.VMSearchFailed.Err(name, v, err)
+		}
+	}
+	return "", rpcerr.NotFound(catalog.NoVMOnVolumes.Err(name, message.ListOf(volumes, ", ")))
+}
+
+// OwnerOfNew returns the owner for a new VM: this node, unless it is drained, quarantined or lacks KVM.
+func (m *Member) OwnerOfNew(volume string) (owner uint64) {
+	m.DB.View(func(s *pb.State) {
+		owner = m.ID.NodeID
+		if n := s.Nodes[owner]; n.GetDrain() == nil && n.GetQuarantinedMs() == 0 && !cluster.LacksKVM(s, n) {
+			return
+		}
+		set := cluster.Candidates(s)
+		cluster.Wish(s, &pb.Group{Type: cluster.TypeVM}, set, time.Now())
+		if p := resources.Place(resources.Need{Volume: volume}, set); p.Node != 0 {
+			owner = p.Node
+		}
+	})
+	return owner
+}
+
+// GroupInfo returns the status of a VM or group, or an error if there is none with this name.
+func (m *Member) GroupInfo(name string) (*apipb.GroupInfo, error) {
+	s := m.DB.Clone()
+	if s.Groups[name] == nil {
+		return nil, rpcerr.NotFound(catalog.VMNotAdded.Err(name))
+	}
+	return answer.Group(s, s.Groups[name]), nil
+}
+
+// WantStarted sets the desired state of a VM or resource group to started.
+//
+// Deprecated: use StartPlaced, which can choose the node.
+func (m *Member) WantStarted(ctx context.Context, name string) error {
+	_, err := m.StartPlaced(ctx, &apipb.VmStartRequest{Name: name})
+	return err
+}
+
+// BarredEverywhere refuses to start a VM whose policy bars its current node if no other node can take it.
+// Otherwise the start would wait without a visible reason.
+func (m *Member) BarredEverywhere(name string) (err error) {
+	m.DB.View(func(s *pb.State) {
+		g := s.Groups[name]
+		if g == nil || g.Desire == pb.Desire_DESIRE_STARTED || cluster.CodedBarred(s, g, g.Owner).IsZero() {
+			return
+		}
+		if p := cluster.ExplainGroup(s, g, time.Now()); p.Node == 0 {
+			err = rpcerr.Refused(catalog.CannotStart.Err(name, p.CodedExplain()))
+		}
+	})
+	return err
+}
+
+// ShowThere forwards a VmShow request to the VM's node.
+func (m *Member) ShowThere(ctx context.Context, owner uint64, r *apipb.VmShowRequest) (*connect.Response[apipb.VmShowResponse], error) {
+	c, done, err := m.ClusterOf(owner)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	return c.VmShow(ctx, connect.NewRequest(r))
+}
+
+// ClusterOf returns a client for the cluster service of another member.
+func (m *Member) ClusterOf(id uint64) (apipbconnect.ClusterServiceClient, func(), error) {
+	hc, url, err := m.HTTPTo(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	return apipbconnect.NewClusterServiceClient(hc, url), hc.CloseIdleConnections, nil
+}
+
+// BidiClient is a bidirectional stream to another node.
+type BidiClient = connect.BidiStreamForClient[apipb.Chunk, apipb.Chunk]

@@ -1,0 +1,63 @@
+package provisioner
+
+import (
+	"maps"
+	"slices"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/migration"
+	"quorate/node/agent"
+	"quorate/resources/vm"
+	"quorate/resources/vm/vmsetting"
+)
+
+// HardwareOf converts the hardware settings of a new VM. Older nodes can run only VMs without such settings.
+func HardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
+	if err := cluster.Has(s, cluster.MachineFormat); err != nil {
+		if r == nil || proto.Size(r) == 0 {
+			return vm.Hardware{Legacy: true}, nil
+		}
+		return vm.Hardware{}, connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	requested := vmsetting.Read(r)
+	if err := cluster.Has(s, requested.Since()); err != nil {
+		return vm.Hardware{}, connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	if err := cluster.CheckTags(r.GetTags()...); err != nil {
+		return vm.Hardware{}, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	var secureBoot, tpm *bool
+	if r != nil {
+		secureBoot, tpm = r.SecureBoot, r.Tpm
+	}
+	return vm.Hardware{
+		OS: r.GetOs(), Firmware: r.GetFirmware(), SecureBoot: secureBoot, TPM: tpm, Clock: r.GetClock(), Sockets: int(r.GetSockets()),
+		DiskBus: r.GetDiskBus(), CardModel: r.GetCardModel(), Boot: r.GetBoot(), OnShutdown: r.GetOnShutdown(), Description: r.GetDescription(),
+		Tags: r.GetTags(), MaxMemoryMiB: r.GetMaxMemoryMib(), MaxCPUs: int(r.GetMaxCpus()), Requested: requested,
+		NewDevices: cluster.FormatOf(s) >= cluster.DevicesFormat, Serials: cluster.FormatOf(s) >= cluster.SerialFormat,
+	}, nil
+}
+
+// CheckEmulated refuses hardware that some node cannot emulate, because a VM may have to start on any node.
+func CheckEmulated(s *pb.State, needs []string) error {
+	g := &pb.Group{Cards: &pb.Cards{Hardware: needs}}
+	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
+		if lacks := cluster.CodedDevicesLacking(s, g, s.Nodes[id]); !lacks.IsZero() {
+			return connect.NewError(connect.CodeFailedPrecondition, lacks.Err())
+		}
+	}
+	return nil
+}
+
+// CPUModelFor returns the CPU model of a new VM for which the caller named this one.
+func CPUModelFor(named string) string {
+	if model := agent.ModelNamed(named); model != "" && model != migration.AutoModel { // only the cluster chooses a model automatically
+		return model
+	}
+	return vm.ClusterCPU
+}

@@ -1,0 +1,77 @@
+package provisioner
+
+import (
+	"cmp"
+	"errors"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	"quorate/resources/vm"
+	"quorate/resources/vm/cloudinit"
+)
+
+func cloudConfig(r *apipb.CloudInit) cloudinit.Config {
+	return cloudinit.Config{
+		UserData: r.GetUserData(), Keys: r.GetSshKeys(), Hostname: r.GetHostname(), Address: r.GetAddress(), Gateway: r.GetGateway(),
+		DNS: r.GetDns(),
+	}
+}
+
+// writeSeed writes the cloud-init image for a VM's first boot.
+func writeSeed(c cloudinit.Config, path string, s vm.Settings) error {
+	if cloudinit.IsHostname(s.Name) {
+		c.Hostname = cmp.Or(c.Hostname, s.Name)
+	}
+	mac := ""
+	if len(s.Networks) > 0 {
+		mac = s.Networks[0].MAC
+	}
+	return c.Write(path, s.UUID, mac)
+}
+
+// checkSeed rejects an invalid cloud-init configuration before anything is created. second is true if the
+// image goes into the second CD drive.
+func checkSeed(c cloudinit.Config, cards int, second bool, format uint32) error {
+	if second && format < cluster.MachineFormat {
+		return connect.NewError(connect.CodeFailedPrecondition, errors.New("the cloud-init image needs a second CD drive, "+
+			"which nodes of an earlier version do not have: upgrade them, then run `clusterctl cluster upgrade`"))
+	}
+	if err := c.Check(cards); err != nil {
+		return connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	return nil
+}
+
+// Seed returns a function that writes the requested cloud-init image, or nil if the request has none.
+func Seed(r *apipb.VmCreateRequest, format uint32) (func(string, vm.Settings) error, error) {
+	conf := cloudConfig(r.CloudInit)
+	if conf.Empty() {
+		return nil, nil
+	}
+	return func(path string, s vm.Settings) error { return writeSeed(conf, path, s) }, checkSeed(conf, len(r.Networks), r.Iso != "", format)
+}
+
+// SeedOfClone is like Seed for a clone. User data and keys default to those in the source VM's image.
+func SeedOfClone(r *apipb.VmCloneRequest, s vm.Settings, format uint32) (func(path, old string, s vm.Settings) error, error) {
+	conf := cloudConfig(r.CloudInit)
+	if conf.Empty() && !s.Seeded() {
+		return nil, nil
+	}
+	return func(path, old string, s vm.Settings) error {
+		if old != "" {
+			was, err := cloudinit.Read(old)
+			if err != nil {
+				return err
+			}
+			if len(conf.UserData) == 0 {
+				conf.UserData = was.UserData
+			}
+			if len(conf.Keys) == 0 {
+				conf.Keys = was.Keys
+			}
+		}
+		return writeSeed(conf, path, s)
+	}, checkSeed(conf, len(s.Networks), s.ISO != "" && !s.Seeded(), format)
+}

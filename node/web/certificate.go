@@ -1,0 +1,105 @@
+package web
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"fmt"
+	"math/big"
+	"net"
+	"strings"
+	"time"
+
+	"quorate/internal/webcert"
+	"quorate/node/users/signin"
+)
+
+// certificate generates the console's certificate for a host, used unless one is configured. All nodes
+// generate the same bytes, so a browser that has accepted it for the cluster's address does not ask again
+// when the address moves to another node.
+func certificate(secret []byte, host string) (*tls.Certificate, error) {
+	seed := derived(secret, "quorate console certificate")
+	key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), seed)
+	for err != nil { // one of 2^32 seeds is not a key of the curve
+		seed = derived(seed, "another")
+		key, err = ecdsa.ParseRawPrivateKey(elliptic.P256(), seed)
+	}
+	serial := sha256.Sum256([]byte(host))
+	t := &x509.Certificate{
+		SerialNumber: new(big.Int).SetBytes(serial[:16]), Subject: pkix.Name{CommonName: "Quorate console", SerialNumber: host},
+		// The validity is fixed, because all nodes must generate the same certificate. It changes only with
+		// the secret.
+		NotBefore: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), NotAfter: time.Date(2049, 12, 31, 0, 0, 0, 0, time.UTC),
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, BasicConstraintsValid: true,
+	}
+	if ip := net.ParseIP(host); ip != nil {
+		t.IPAddresses = []net.IP{ip}
+	} else {
+		t.DNSNames = []string{host}
+	}
+	// Without a source of randomness, the signature is the one of RFC 6979 (see crypto/ecdsa).
+	der, err := x509.CreateCertificate(nil, t, t, &key.PublicKey, key)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
+}
+
+// certificateSecret returns the secret from which the certificates are made. Until the database has a key for them it is the secret of
+// the sessions, as on nodes of older versions.
+func (c *Console) certificateSecret() []byte {
+	if keys, is := c.SignIn.(signin.ConsoleKeys); is {
+		if seed := keys.ConsoleKey(); seed != nil {
+			return seed
+		}
+	}
+	if secret := c.Cluster.ConsoleSecret(); secret != nil {
+		return secret
+	}
+	return c.alone
+}
+
+// installedCertificate is the parsed form of the certificate in the database.
+type installedCertificate struct {
+	pair   webcert.Pair
+	loaded tls.Certificate
+}
+
+// certificateFor returns the installed certificate if it names a host, and else the cluster's own. So one that is for the wrong
+// names, or has expired, leaves a way in by a node's address.
+func (c *Console) certificateFor(host string) (*tls.Certificate, error) {
+	if keys, is := c.SignIn.(signin.ConsoleKeys); is {
+		if pair := keys.InstalledCertificate(); pair.Chain != "" {
+			known := c.installed.Load()
+			if known == nil || known.pair != pair {
+				loaded, err := pair.TLS()
+				if err != nil {
+					return nil, err
+				}
+				known = &installedCertificate{pair, loaded}
+				c.installed.Store(known)
+			}
+			if known.loaded.Leaf.VerifyHostname(host) == nil {
+				return &known.loaded, nil
+			}
+		}
+	}
+	return certificate(c.certificateSecret(), host)
+}
+
+// Fingerprint is the SHA-256 of the certificate that the console shows at a host, as browsers show it.
+func (c *Console) Fingerprint(host string) (string, error) {
+	if keys, is := c.SignIn.(signin.ConsoleKeys); is { // otherwise that of a new cluster would change a moment later
+		keys.EnsureConsoleKey(context.Background())
+	}
+	cert, err := c.certificateFor(host)
+	if err != nil {
+		return "", err
+	}
+	sum := sha256.Sum256(cert.Certificate[0])
+	return strings.ReplaceAll(fmt.Sprintf("% X", sum[:]), " ", ":"), nil
+}
