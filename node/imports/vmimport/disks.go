@@ -109,15 +109,15 @@ func (i *importer) describedImages(m *foreign.Machine) ([]vm.Image, error) {
 	}
 	// A disk whose path is on the former host is looked for by its file name last, so that it cannot take the file of another disk.
 	taken := slices.DeleteFunc(slices.Clone(named), func(g *inputFile) bool { return g == nil })
-	for _, foreign := range []bool{false, true} {
+	for _, isForeign := range []bool{false, true} {
 		for at, d := range m.Disks {
 			g := named[at]
-			if d.File == "" || (g == nil && !i.isHere(d)) != foreign {
+			if d.File == "" || (g == nil && !i.isHere(d)) != isForeign {
 				continue
 			}
 			switch {
 			case g == nil:
-				images[at], g, err = i.find(m.Source, d, foreign, taken)
+				images[at], g, err = i.find(m.Source, d, isForeign, taken)
 			case g.isNamed(d.File):
 				images[at], g, err = i.use(d, d.File, []piece{{name: g.name, in: g, size: g.size}})
 			default: // the caller has converted it
@@ -224,14 +224,14 @@ func chunkName(file string, n int) string { return fmt.Sprintf("%s.%09d", file, 
 
 // find returns the image of a disk in the archive or in the description's directory, and its file if it is a plain one. A foreign
 // path never leads to a file that another disk has taken.
-func (i *importer) find(source string, d foreign.Disk, foreign bool, taken []*inputFile) (img vm.Image, g *inputFile, err error) {
+func (i *importer) find(source string, d foreign.Disk, isForeign bool, taken []*inputFile) (img vm.Image, g *inputFile, err error) {
 	name := d.File
-	if foreign {
+	if isForeign {
 		name = foreign.Base(name)
 	}
 	var pieces []piece
 	err = fs.ErrNotExist
-	if foreign && i.from.members == nil {
+	if isForeign && i.from.members == nil {
 		g, err = i.locate(source, d.File)
 	}
 	if err == nil {
