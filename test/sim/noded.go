@@ -406,7 +406,7 @@ func (a *attached) quieten() error {
 }
 
 // configure starts an epoch, after releasing everything from an earlier one.
-func (d *noded) configure(epoch uint64, lease, beat time.Duration, slot int) error {
+func (d *noded) configure(epoch uint64, span, beat time.Duration, slot int) error {
 	k := &d.conf
 	if k.configured && k.epoch != epoch {
 		if _, err := d.release(); err != nil {
@@ -419,7 +419,7 @@ func (d *noded) configure(epoch uint64, lease, beat time.Duration, slot int) err
 	before := *k
 	k.configured = true
 	k.epoch = epoch
-	k.lease = lease
+	k.lease = span
 	k.beat, k.slot = beat, slot
 	if err := d.save(); err != nil {
 		*k = before
