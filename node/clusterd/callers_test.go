@@ -160,7 +160,7 @@ func TestEveryRPCEnforcesItsAccessRule(t *testing.T) {
 	for i := range apipb.File_cluster_api_apipb_api_proto.Services().Len() {
 		services = append(services, apipb.File_cluster_api_apipb_api_proto.Services().Get(i))
 	}
-	services = append(services, keeperpb.File_cluster_keeper_keeperpb_keeper_proto.Services().ByName("LeaseService"))
+	services = append(services, keeperpb.File_node_noded_keeperpb_keeper_proto.Services().ByName("LeaseService"))
 	for _, service := range services {
 		for i := range service.Methods().Len() {
 			method := service.Methods().Get(i)
