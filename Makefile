@@ -339,15 +339,15 @@ lab: lab-deps build ## start a lab cluster on this host and leave it running
 	$(BIN)/clusterlab up --console
 
 .PHONY: generate
-generate: ## generate the protobuf code and docs/api.md
+generate: ## generate the protobuf code and docs/reference/api.md
 	@.ci/packages libprotobuf-dev protobuf-compiler
-	@mkdir -p $(BIN)/tools $(OUT)/docs
+	@mkdir -p $(BIN)/tools $(OUT)/docs/reference
 	$(GO) build -o $(BIN)/tools/ google.golang.org/protobuf/cmd/protoc-gen-go connectrpc.com/connect/cmd/protoc-gen-connect-go
 	@for p in $(PROTOS); do \
 	  c=; grep -q '^service' $$p && c="--connect-go_out=$(OUT) --connect-go_opt=module=quorate"; \
 	  PATH=$(CURDIR)/$(BIN)/tools:$$PATH protoc -I . --go_out=$(OUT) --go_opt=module=quorate $$c $$p || exit 1; done
 	$(GO) build -o $(BIN)/tools/protoc-gen-apidoc ./test/apidoc
-	@protoc -I . --plugin=$(BIN)/tools/protoc-gen-apidoc --apidoc_out=$(OUT)/docs cluster/api/apipb/api.proto
+	@protoc -I . --plugin=$(BIN)/tools/protoc-gen-apidoc --apidoc_out=$(OUT)/docs/reference cluster/api/apipb/api.proto
 
 # protoc writes its version into a comment of the generated code, which the comparison ignores.
 .PHONY: fresh

@@ -110,7 +110,7 @@ func TestPhasesAreAsReleased(t *testing.T) {
 }
 
 func TestManualHasTheTableOfOperations(t *testing.T) {
-	manual, err := os.ReadFile("../docs/tasks.md")
+	manual, err := os.ReadFile("../docs/reference/tasks.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestManualHasTheTableOfOperations(t *testing.T) {
 		cell := func(o Overlap) string { return strings.Join(by[o], ", ") }
 		row := fmt.Sprintf("| %s | %s | %s | %s |\n", OperationName(running), cell(Beside), cell(Waits), cell(Interrupts))
 		if !strings.Contains(string(manual), row) {
-			t.Errorf("docs/tasks.md lacks the row\n%s", row)
+			t.Errorf("docs/reference/tasks.md lacks the row\n%s", row)
 		}
 	}
 }

@@ -1,14 +1,9 @@
-// Package docs builds the manual into the program that imports it. It exports nothing: go:embed reaches only a package's own directory,
-// so the files are handed to internal/manual.
+// Package docs builds the manual into the program that imports it.
 package docs
 
-import (
-	"embed"
+import "embed"
 
-	"quorate/internal/manual"
-)
-
-//go:embed *.md
-var files embed.FS
-
-func init() { manual.Files = files }
+// Pages has a Markdown file for each page, such as howto/vms.md.
+//
+//go:embed */*.md
+var Pages embed.FS

@@ -36,7 +36,7 @@ const (
 )
 
 // Point describes a restore point: a stored snapshot of a VM. It is the file index.json of
-// docs/backup-format.md.
+// docs/reference/backup-format.md.
 type Point struct {
 	// Format is the version of the store's format.
 	Format int `json:"format"`

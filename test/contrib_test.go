@@ -202,13 +202,13 @@ func TestMetricsThatAreNamedExist(t *testing.T) {
 			t.Errorf("quorate_%s is used, and there is no such metric", m[1])
 		}
 	}
-	page, err := os.ReadFile("../docs/monitoring.md")
+	page, err := os.ReadFile("../docs/howto/observe.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name := range measured {
 		if !strings.Contains(string(page), "`"+name+"`") {
-			t.Errorf("docs/monitoring.md does not name %s", name)
+			t.Errorf("docs/howto/observe.md does not name %s", name)
 		}
 	}
 	if len(measured) < 30 || len(used) < 40 {

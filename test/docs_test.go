@@ -28,11 +28,33 @@ var (
 // documents are the repository's pages in Markdown.
 func documents(t *testing.T) []string {
 	t.Helper()
-	pages, err := filepath.Glob("../docs/*.md")
+	pages, err := filepath.Glob("../docs/*/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("found no documents in ../docs (error: %v)", err)
 	}
 	return append(pages, "../README.md", "../CHANGELOG.md", "../CONTRIBUTING.md", "../SECURITY.md", "../migration/DESIGN.md")
+}
+
+// TestReadmeLinksToEveryPage also finds a page at another depth, which the console and the other tests would miss.
+func TestReadmeLinksToEveryPage(t *testing.T) {
+	readme, err := os.ReadFile("../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	known := documents(t)
+	err = filepath.WalkDir("../docs", func(page string, _ fs.DirEntry, err error) error {
+		switch {
+		case filepath.Ext(page) != ".md":
+		case !slices.Contains(known, page):
+			t.Errorf("%s is not directly in a subdirectory of docs, such as howto", page)
+		case !strings.Contains(string(readme), "]("+strings.TrimPrefix(page, "../")+")"):
+			t.Errorf("README.md has no link to %s", page)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestDocumentsNameTestsThatExist(t *testing.T) {
@@ -101,7 +123,7 @@ func TestDocumentsLinkToWhatExists(t *testing.T) {
 // TestNotificationsKnowEveryKindOfEvent checks that the list of event kinds is complete, because `clusterctl
 // notify add --kind` rejects others.
 func TestNotificationsKnowEveryKindOfEvent(t *testing.T) {
-	page, err := os.ReadFile("../docs/scripting.md")
+	page, err := os.ReadFile("../docs/reference/scripting.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,11 +134,11 @@ func TestNotificationsKnowEveryKindOfEvent(t *testing.T) {
 	}
 	slices.Sort(named)
 	if diff := cmp.Diff(named, notify.Kinds); diff != "" {
-		t.Errorf("internal/catalog/kinds.go differs from the table in docs/scripting.md (-page +code):\n%s", diff)
+		t.Errorf("internal/catalog/kinds.go differs from the table in docs/reference/scripting.md (-page +code):\n%s", diff)
 	}
 }
 
-// TestDocumentsNameEventsThatExist checks the event kinds in the table of docs/scripting.md, and those that
+// TestDocumentsNameEventsThatExist checks the event kinds in the table of docs/reference/scripting.md, and those that
 // follow the word "event" on any page.
 func TestDocumentsNameEventsThatExist(t *testing.T) {
 	inCode := map[string]bool{"note": true} // a user's own text has no entry

@@ -132,10 +132,10 @@ func TestDocumentsNameProgramsAsTheyAre(t *testing.T) {
 	}
 }
 
-// TestSettingsOfMachinesAreAsDocumented checks that the example in docs/vm-settings.md is a valid VM settings
+// TestSettingsOfMachinesAreAsDocumented checks that the example in docs/howto/vm-settings.md is a valid VM settings
 // file.
 func TestSettingsOfMachinesAreAsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../docs/vm-settings.md")
+	page, err := os.ReadFile("../docs/howto/vm-settings.md")
 	if err != nil {
 		t.Fatal(err)
 	}

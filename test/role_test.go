@@ -63,9 +63,9 @@ func TestVariablesOfTheRoleAreExplained(t *testing.T) {
 			t.Errorf("inventory.yml has %s, which the role does not know", name)
 		}
 	}
-	page, err := os.ReadFile("../docs/install.md")
+	page, err := os.ReadFile("../docs/start/install.md")
 	if _, inventory, found := strings.Cut(example, "\nquorate:"); err != nil || !found ||
 		!strings.Contains(string(page), "```yaml\nquorate:"+inventory+"```") {
-		t.Errorf("the inventory in docs/install.md differs from contrib/ansible/inventory.yml (read error: %v)", err)
+		t.Errorf("the inventory in docs/start/install.md differs from contrib/ansible/inventory.yml (read error: %v)", err)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"quorate/internal/input/quantity"
 )
 
-// planFile is the plan of an estate's import as a file. docs/estate.md describes it.
+// planFile is the plan of an estate's import as a file. docs/howto/imports.md describes it.
 type planFile struct {
 	Source     string            `json:"source"               yaml:"source"`
 	Volume     string            `json:"volume,omitempty"     yaml:"volume,omitempty"`

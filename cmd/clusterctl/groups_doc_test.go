@@ -19,10 +19,10 @@ var (
 	shellWord = regexp.MustCompile(`(?:'[^']*'|[^\s'])+`)
 )
 
-// TestExamplesOfGroupsAreUnderstood checks that all commands in docs/groups.md parse, and that their settings
+// TestExamplesOfGroupsAreUnderstood checks that all commands in docs/howto/groups.md parse, and that their settings
 // are valid for the resource type and, if it is installed, the resource agent.
 func TestExamplesOfGroupsAreUnderstood(t *testing.T) {
-	page, err := os.ReadFile("../../docs/groups.md")
+	page, err := os.ReadFile("../../docs/howto/groups.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ var (
 
 // TestManualNamesCommandsThatExist checks that each command and flag in the README and docs exists.
 func TestManualNamesCommandsThatExist(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil || len(pages) < 10 {
 		t.Fatalf("found %d manual pages, error %v, want at least 10", len(pages), err)
 	}

@@ -25,7 +25,7 @@ class Clusterd(http.client.HTTPConnection):
         self.sock.connect(self.path)
 
     def call(self, name: str, **request: Any) -> dict[str, Any]:
-        """Makes a call that has one answer. docs/api.md lists them."""
+        """Makes a call that has one answer. docs/reference/api.md lists them."""
         self.request("POST", "/quorate.api.v1.ClusterService/" + name, json.dumps(request), {"Content-Type": "application/json"})
         response = self.getresponse()
         answer: dict[str, Any] = json.load(response)

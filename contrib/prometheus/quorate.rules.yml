@@ -1,4 +1,4 @@
-# Alerts for Quorate. Load this file with rule_files in prometheus.yml; docs/monitoring.md has the rest.
+# Alerts for Quorate. Load this file with rule_files in prometheus.yml; docs/howto/observe.md has the rest.
 # Cluster-wide metrics, which every node exports, are taken from the leader.
 groups:
   - name: quorate

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestFormatIsAsDocumented checks that the numbers in docs/volume-format.md match the code.
+// TestFormatIsAsDocumented checks that the numbers in docs/develop/storage.md match the code.
 func TestFormatIsAsDocumented(t *testing.T) {
-	b, err := os.ReadFile("../../docs/volume-format.md")
+	b, err := os.ReadFile("../../docs/develop/storage.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ const (
 	OfCluster Scope = "cluster"
 )
 
-// kinds has all kinds of events, as docs/scripting.md lists them.
+// kinds has all kinds of events, as docs/reference/scripting.md lists them.
 var kinds = map[Scope][]string{
 	OfVM: {
 		"backup-archived", "backup-attached", "backup-cancelled", "backup-damaged", "backup-detached", "backup-done", "backup-failed",

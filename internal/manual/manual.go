@@ -3,5 +3,5 @@ package manual
 
 import "embed"
 
-// Files has a Markdown file for each page.
+// Files has a Markdown file for each page, such as howto/vms.md.
 var Files embed.FS

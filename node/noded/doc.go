@@ -4,7 +4,7 @@
 // noded owns the node's mounts, its registrations on shared LUNs, the coordinators of the volumes that the
 // node coordinates, and the leases that permit all of these. cmd/noded runs it. clusterd controls it over a
 // unix socket (KeeperService). It renews one lease with the leader's clusterd (LeaseService), and takes one
-// from each volume while that is late (storage_lease.go). By itself it decides only this (docs/architecture.md):
+// from each volume while that is late (storage_lease.go). By itself it decides only this (docs/develop/architecture.md):
 //
 //   - Without the leader's lease, it stops the services and addresses of groups (lapse.go).
 //   - Without a lease from every volume too, it freezes the VMs, and their writes wait.

@@ -40,8 +40,8 @@ func TestEveryLinkOfTheManualHasItsTarget(t *testing.T) {
 			}
 		}
 	}
-	has(t, b, s.URL+"/wizard?do=schedule", `href="/help?page=backup"`)
-	for _, name := range []string{"../README", "embed.go", "nothing"} {
+	has(t, b, s.URL+"/wizard?do=schedule", `href="/help?page=howto/backups"`)
+	for _, name := range []string{"../README", "embed.go", "nothing", "howto"} {
 		if status, _ := read(t, b, s.URL+"/help?page="+name); status != http.StatusNotFound {
 			t.Errorf("the page %q has the status %d, want 404", name, status)
 		}

@@ -95,16 +95,16 @@ func TestPrivateKeyIsRefusedAndNotShown(t *testing.T) {
 	}
 }
 
-// TestManualRestoresWithoutQuorate runs the script of docs/backup-format.md.
+// TestManualRestoresWithoutQuorate runs the script of docs/reference/backup-format.md.
 func TestManualRestoresWithoutQuorate(t *testing.T) {
 	if _, err := exec.LookPath("age"); err != nil {
 		t.Skip("age is not here; install Debian's age")
 	}
-	manual, err := os.ReadFile("../../docs/backup-format.md")
+	manual, err := os.ReadFile("../../docs/reference/backup-format.md")
 	must(t, err)
 	script := regexp.MustCompile("(?s)```sh\n(for head in .*?)```").FindSubmatch(manual)
 	if script == nil {
-		t.Fatal("docs/backup-format.md has no restore script that begins with \"for head in\"")
+		t.Fatal("docs/reference/backup-format.md has no restore script that begins with \"for head in\"")
 	}
 	g, work := newTarget(t), t.TempDir()
 	key, _ := age.GenerateX25519Identity()

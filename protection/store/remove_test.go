@@ -231,7 +231,7 @@ func TestHeldPointIsNeitherRemovedNorChanged(t *testing.T) {
 	g.allRestore()
 }
 
-// TestServerCanMakePointsImmutable checks the file server procedure that docs/backup-format.md describes.
+// TestServerCanMakePointsImmutable checks the file server procedure that docs/reference/backup-format.md describes.
 func TestServerCanMakePointsImmutable(t *testing.T) {
 	g := newTarget(t)
 	g.backUp("a")

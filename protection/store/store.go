@@ -1,4 +1,4 @@
-// Package store keeps the restore points of VMs in a directory (docs/backup-format.md): it writes, lists,
+// Package store keeps the restore points of VMs in a directory (docs/reference/backup-format.md): it writes, lists,
 // verifies, restores and removes them. The images are plain qcow2, so qemu-img alone can restore them.
 //
 // clusterd calls it, on any number of nodes at once. It sees a VM only as a protection.Source, and does not
@@ -46,7 +46,7 @@ var (
 	ErrSuperseded = errors.New("another job for the VM has discarded the unfinished restore point")
 )
 
-// format is the version of docs/backup-format.md.
+// format is the version of docs/reference/backup-format.md.
 const format = 1
 
 // Options of a Store.

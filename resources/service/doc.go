@@ -7,7 +7,7 @@
 // which also applies to processes that join it later, and then killed. The next lease thaws it (Host.Admit).
 //
 // Systemd units run in their own slice, which is killed in the same way. Every start of a unit needs a
-// permit: see permit.go, and docs/architecture.md for the reasons.
+// permit: see permit.go, and docs/develop/architecture.md for the reasons.
 //
 // It makes no decisions: package resources decides through clusterd what is started, stopped and checked.
 // Services outlive clusterd, and are found again by their cgroups and permits.

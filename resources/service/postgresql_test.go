@@ -13,7 +13,7 @@ import (
 	"quorate/test/kit/skip"
 )
 
-// TestPostgreSQLRunsAsDocumentedWithServer runs the commands from docs/groups.md, with a private directory and port,
+// TestPostgreSQLRunsAsDocumentedWithServer runs the commands from docs/howto/groups.md, with a private directory and port,
 // and checks that the resource starts, works and stops.
 func TestPostgreSQLRunsAsDocumentedWithServer(t *testing.T) {
 	const installed = "/usr/lib/postgresql/15/bin/postgres"
@@ -21,7 +21,7 @@ func TestPostgreSQLRunsAsDocumentedWithServer(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root")
 	}
-	page, err := os.ReadFile("../../docs/groups.md")
+	page, err := os.ReadFile("../../docs/howto/groups.md")
 	must(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## PostgreSQL on Debian\n")
 	_, block, _ := strings.Cut(section, "\n```\n")
@@ -53,7 +53,7 @@ func TestPostgreSQLRunsAsDocumentedWithServer(t *testing.T) {
 		}
 	}
 	if len(a.Parameters) == 0 {
-		t.Fatal("found no parameters of a PostgreSQL resource in docs/groups.md")
+		t.Fatal("found no parameters of a PostgreSQL resource in docs/howto/groups.md")
 	}
 	a.Parameters["pgport"], a.Parameters["start_opt"] = port, "-p "+port
 	must(t, a.Validate(ctx))

@@ -1,4 +1,4 @@
-// Command apidoc writes docs/api.md from the comments in the API's .proto. It is a plugin of protoc, which
+// Command apidoc writes docs/reference/api.md from the comments in the API's .proto. It is a plugin of protoc, which
 // `make generate` runs.
 package main
 

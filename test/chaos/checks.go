@@ -97,7 +97,7 @@ func (r *run) workInProgress(ctx context.Context) error {
 }
 
 // resumeMerge deletes another checkpoint, which cuts short the one-hour delay after a cancelled merge
-// (docs/tasks.md). It ignores errors, because settle calls it again.
+// (docs/reference/tasks.md). It ignores errors, because settle calls it again.
 func (r *run) resumeMerge(ctx context.Context, vm string) {
 	const name = "resume-merge"
 	_ = r.tell(ctx, "checkpoint", "create", vm, "--name", name)
@@ -114,8 +114,8 @@ func (r *run) settle(ctx context.Context) error {
 	})
 }
 
-// repeatRenames repeats the renames that a crash has interrupted after their directory got its name, as docs/tasks.md asks. Such a
-// directory still has the settings file of the former name.
+// repeatRenames repeats the renames that a crash has interrupted after their directory got its name, as docs/reference/tasks.md asks.
+// Such a directory still has the settings file of the former name.
 func (r *run) repeatRenames(ctx context.Context) error {
 	files, err := r.listFiles(ctx)
 	errs := []error{err}
@@ -279,7 +279,7 @@ func (r *run) checkFiles(ctx context.Context) error {
 	files = slices.DeleteFunc(files, emptyStores.MatchString)
 	if len(r.faults) > 0 {
 		files = slices.DeleteFunc(files, crashRemains.MatchString)
-		// No step spans two volumes, so a crash may leave disks on another volume without their VM (docs/vm-disks.md).
+		// No step spans two volumes, so a crash may leave disks on another volume without their VM (docs/howto/vm-settings.md).
 		files = slices.DeleteFunc(files, func(file string) bool { return strings.Contains(file, "@") && !slices.Contains(required, file) })
 	}
 	for _, file := range required {

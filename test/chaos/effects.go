@@ -26,7 +26,7 @@ const (
 	refused // the command has no effect
 )
 
-// outcomeOf follows docs/scripting.md. Without quorum, a proposal that was already sent may still be committed.
+// outcomeOf follows docs/reference/scripting.md. Without quorum, a proposal that was already sent may still be committed.
 func outcomeOf(status int) outcome {
 	switch status {
 	case 0:

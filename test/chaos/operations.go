@@ -346,7 +346,8 @@ func (a *admin) removeDisk() {
 	res := a.issue(&command{effects: []effect{{"disk:*", anyValue}}}, "vm", "disk", "remove", a.vm.Name, file, "--delete", "-o", "json")
 	var change struct{ Waits []struct{} }
 	_ = json.Unmarshal([]byte(res.Stdout), &change) // there is no output after a failure
-	// The file stays if the guest has not released the disk, or if a crash came after the settings were written (docs/vm-disks.md).
+	// The file stays if the guest has not released the disk, or if a crash came after the settings were written
+	// (docs/howto/vm-settings.md).
 	if len(change.Waits) > 0 || outcomeOf(res.Status) == unknown {
 		a.keptDisks.Store(a.vm.id()+"/"+file, true)
 	}

@@ -13,7 +13,7 @@ import (
 
 const (
 	replicaEvery = 10 * time.Second
-	// longestLag is the age up to which a replica counts as recent (docs/replica.md).
+	// longestLag is the age up to which a replica counts as recent (docs/howto/sites.md).
 	longestLag = 2*replicaEvery + time.Minute
 	// lastReplicaRound limits the rounds that a run adds because it has started no replica.
 	lastReplicaRound = 9

@@ -90,7 +90,7 @@ Acknowledged writes   %d, up to write %d, across %d boots; none lost
 		w.last, w.starts)
 	fmt.Fprint(d.out, `
 About the pause: without KVM, QEMU 7.2 loses changes that a running guest makes
-to its memory during a migration (docs/compatibility.md). In that case Quorate pauses
+to its memory during a migration (docs/reference/compatibility.md). In that case Quorate pauses
 the VM for the whole copy. With KVM, or with QEMU 9.0 or later, the VM keeps running
 during the copy and is paused only to transfer the last changes.
 `)

@@ -40,7 +40,7 @@ func sameDisk(s *stage.Stage, machine, file string) {
 	}
 }
 
-// TestBackupAndRestore follows the procedures in docs/backup.md.
+// TestBackupAndRestore follows the procedures in docs/howto/backups.md.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir() // a directory that all nodes share

@@ -17,14 +17,14 @@ var (
 	typed    = regexp.MustCompile(`^(s\d)# (.*)$`)
 )
 
-// TestFirstHourFollowsTheManual runs the commands of docs/first-hour.md verbatim.
+// TestFirstHourFollowsTheManual runs the commands of docs/start/first-hour.md verbatim.
 func TestFirstHourFollowsTheManual(t *testing.T) {
 	t.Parallel()
 	followFirstHour(t, stage.Raise(t, 2))
 }
 
 func followFirstHour(t *testing.T, s *stage.Stage) {
-	page, err := os.ReadFile("../../docs/first-hour.md")
+	page, err := os.ReadFile("../../docs/start/first-hour.md")
 	if err != nil {
 		t.Fatal(err)
 	}

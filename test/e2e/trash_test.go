@@ -188,7 +188,7 @@ func logOfNamesake(v smallVolume) {
 	}
 }
 
-// deletedDirectory also follows "Deleted files" in docs/recovery.md.
+// deletedDirectory also follows "Deleted files" in docs/howto/recovery.md.
 func deletedDirectory(v smallVolume) {
 	v.machine("m")
 	v.ctl("vm start m")

@@ -164,9 +164,9 @@ func TestScenariosHaveNamesOfTheirOwn(t *testing.T) {
 var scenariosNamed = regexp.MustCompile("scenarios? (?:`[a-z0-9-]+`(?: \\(the whole node\\))?(?:, | and )?)+")
 
 func TestDocumentsNameScenariosThatExist(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*.md")
-	if err != nil {
-		t.Fatal(err)
+	pages, err := filepath.Glob("../../docs/*/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("found no documents in ../../docs (error: %v)", err)
 	}
 	all, found := scenarios(), 0
 	for _, page := range pages {

@@ -3,7 +3,7 @@
 //
 // QEMU's TCG emulates AMD-V, so the servers load kvm_amd and run VMs under KVM, on a computer that has
 // no KVM itself. The servers and two iSCSI targets are in a network namespace without a way out. The
-// addresses are those of docs/first-hour.md, and the network configuration is that of docs/install.md:
+// addresses are those of docs/start/first-hour.md, and the network configuration is that of docs/start/install.md:
 // s1 uses systemd-networkd, and s2 uses ifupdown. The parts from first-run on begin with one address on each
 // server instead, and set everything up in Chromium.
 //

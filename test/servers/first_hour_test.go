@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// firstHour runs the commands of docs/first-hour.md verbatim, and performs the manual steps between them. The
+// firstHour runs the commands of docs/start/first-hour.md verbatim, and performs the manual steps between them. The
 // test's guest replaces the Debian image.
 func firstHour(t *testing.T, b *bed) {
 	b.reset(t)
@@ -18,7 +18,7 @@ func firstHour(t *testing.T, b *bed) {
 	var web *guest
 	var printed, pasted string
 	steps := regexp.MustCompile(`(?m)^s([12])# (.*)$|^Switch s2 (off|on)|Switch s2 (on) again`).FindAllStringSubmatch(readFile(t,
-		"../../docs/first-hour.md"), -1)
+		"../../docs/start/first-hour.md"), -1)
 	for _, step := range steps {
 		switch command := step[2]; {
 		case step[3] == "off":

@@ -196,10 +196,10 @@ func serverFiles(t *testing.T) map[string]string {
 	return files
 }
 
-// networkRecipes returns the files that docs/install.md tells the administrator to write.
+// networkRecipes returns the files that docs/start/install.md tells the administrator to write.
 func networkRecipes(t *testing.T) map[string]string {
 	files, name := map[string]string{}, ""
-	for line := range strings.Lines(readFile(t, "../../docs/install.md")) {
+	for line := range strings.Lines(readFile(t, "../../docs/start/install.md")) {
 		switch {
 		case regexp.MustCompile(`^# /etc/\S+\n`).MatchString(line):
 			name = strings.TrimSpace(line[2:])
@@ -212,7 +212,8 @@ func networkRecipes(t *testing.T) map[string]string {
 		}
 	}
 	if len(files) != 6 {
-		t.Fatalf("docs/install.md has the files %q, want five for systemd-networkd and one for ifupdown", slices.Sorted(maps.Keys(files)))
+		t.Fatalf("docs/start/install.md has the files %q, want five for systemd-networkd and one for ifupdown",
+			slices.Sorted(maps.Keys(files)))
 	}
 	return files
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// multipathSetup logs in to both portals with open-iscsi, with the timeouts that docs/san.md recommends.
+// multipathSetup logs in to both portals with open-iscsi, with the timeouts that docs/howto/storage.md recommends.
 const multipathSetup = `echo InitiatorName=iqn.2026-12.test:$(uname -n) >/etc/iscsi/initiatorname.iscsi
 printf 'node.startup = automatic\nnode.session.timeo.replacement_timeout = 5\n' >>/etc/iscsi/iscsid.conf
 printf 'defaults {\n  find_multipaths no\n}\nblacklist {\n  devnode "^vd"\n}\n' >/etc/multipath.conf

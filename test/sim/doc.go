@@ -1,7 +1,7 @@
 // Package sim is a deterministic, single-threaded simulation of whole clusters: nodes with their processes,
 // disks and clocks, the networks between them, a SAN, and administrators, all under injected faults. The same
 // seed gives the same run, byte for byte. After each step, checkers verify the invariants
-// (docs/invariants.md). A failing run is reduced to the faults that it needs (Shrink) and printed as an event
+// (docs/develop/invariants.md). A failing run is reduced to the faults that it needs (Shrink) and printed as an event
 // log, the story.
 //
 // The simulation runs the product's own code: raft with consensus.Voter, Log and Routes; quorum with

@@ -9,13 +9,13 @@ import (
 )
 
 var (
-	replaceSection = regexp.MustCompile(`(?ms)^## Replace the SAN\n(.*?)^## `)
+	replaceSection = regexp.MustCompile(`(?ms)^### Replace the SAN\n(.*?)^#+ `)
 	manualCommand  = regexp.MustCompile(`(?m)^ {4,}(clusterctl .*)$`)
 )
 
 // CommandsToReplaceSAN returns the lines of the manual's procedure.
 func CommandsToReplaceSAN() (lines []string, err error) {
-	text, err := os.ReadFile("../../docs/san.md")
+	text, err := os.ReadFile("../../docs/howto/storage.md")
 	if section := replaceSection.FindSubmatch(text); section != nil {
 		for _, match := range manualCommand.FindAllSubmatch(section[1], -1) {
 			lines = append(lines, string(match[1]))

@@ -37,7 +37,7 @@ func examplesRun(t *testing.T, n *Node, machine string) {
 	}
 }
 
-// copyOutOfCheckout copies the Go program out of the checkout, as docs/scripting.md says.
+// copyOutOfCheckout copies the Go program out of the checkout, as docs/reference/scripting.md says.
 func copyOutOfCheckout(t *testing.T, program string) string {
 	t.Helper()
 	root, err := filepath.Abs("../..")

@@ -11,7 +11,7 @@ import (
 	"quorate/test/stage"
 )
 
-// The lifetimes of docs/security.md. A renewal is due in the last third.
+// The lifetimes of docs/reference/security.md. A renewal is due in the last third.
 const (
 	caLife     = 20 * 365 * day
 	accessLife = 365 * day

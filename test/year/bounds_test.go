@@ -24,7 +24,7 @@ var boundRow = regexp.MustCompile("(?m)^\\| `(.+)` \\| (\\d+) \\| (\\d+) \\|$")
 
 // statedBounds returns the manual's bounds, by process or path.
 func (s *site) statedBounds() map[string]usage {
-	text, err := os.ReadFile("../../docs/sizing.md")
+	text, err := os.ReadFile("../../docs/start/sizing.md")
 	s.Check(err)
 	bounds := map[string]usage{}
 	for _, row := range boundRow.FindAllStringSubmatch(string(text), -1) {
@@ -34,7 +34,7 @@ func (s *site) statedBounds() map[string]usage {
 	}
 	for _, name := range []string{"clusterd", "noded", "noded hold", "/var/lib/quorate", "/run/quorate"} {
 		if _, stated := bounds[name]; !stated {
-			s.Fatalf("docs/sizing.md states no bounds for %s", name)
+			s.Fatalf("docs/start/sizing.md states no bounds for %s", name)
 		}
 	}
 	return bounds

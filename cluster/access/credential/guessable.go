@@ -37,7 +37,7 @@ func isCommon(password string) bool {
 	return false
 }
 
-// contextWords are what a stranger tries first with this product (OWASP ASVS 5.0, 6.1.2). docs/accounts.md lists them.
+// contextWords are what a stranger tries first with this product (OWASP ASVS 5.0, 6.1.2). docs/howto/users.md lists them.
 var contextWords = []string{
 	"quorate", "cluster", "hyper-v", "hyperv", "administrator", "admin", "operator", "reader", "root", "password", "пароль",
 }

@@ -2,5 +2,5 @@ package notify
 
 import "quorate/internal/catalog"
 
-// Kinds are all kinds of events, as docs/scripting.md lists them.
+// Kinds are all kinds of events, as docs/reference/scripting.md lists them.
 var Kinds = catalog.Kinds()

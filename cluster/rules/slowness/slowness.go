@@ -11,7 +11,7 @@ import (
 	"quorate/internal/message"
 )
 
-// The thresholds of the symptoms. docs/history.md has them too.
+// The thresholds of the symptoms. docs/howto/observe.md has them too.
 const (
 	// SlowLatency is the mean duration of a read or write from which disks are slow, in seconds.
 	SlowLatency = 0.020

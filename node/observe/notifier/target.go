@@ -168,7 +168,7 @@ func kinds(patterns []string) (out []string, err error) {
 			out = append(out, p)
 			continue
 		}
-		near := "docs/scripting.md lists them"
+		near := "docs/reference/scripting.md lists them"
 		if one := choice.Nearest(p, notify.Kinds); one != "" {
 			near = fmt.Sprintf("did you mean %s?", one)
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // Microsoft does not document the keys of a VM. Those of default VMs are known from real files of the versions 5.0 and 9.0. The others
-// are from the schema of the Host Compute Service (Config.VirtualMachine and Config.Devices), and docs/import.md lists them.
+// are from the schema of the Host Compute Service (Config.VirtualMachine and Config.Devices), and docs/howto/imports.md lists them.
 
 const hyperVBIOS = "_ac6b8dc1-3257-4a70-b1b2-a9c9215659ad_"
 

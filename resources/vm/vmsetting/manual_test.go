@@ -27,7 +27,7 @@ func TestManualHasTheTable(t *testing.T) {
 		}
 		fmt.Fprintf(&rows, "| `%s` | %s | %s | %s | %s |\n", s.Key, flagText(s), meaning, valuesText(s), whenTexts[s.Applies])
 	}
-	checkTable(t, "vm-settings.md", "| key | flag | meaning | values | applies |\n| --- | --- | --- | --- | --- |\n", rows.String())
+	checkTable(t, "howto/vm-settings.md", "| key | flag | meaning | values | applies |\n| --- | --- | --- | --- | --- |\n", rows.String())
 }
 
 func TestManualHasTheFormats(t *testing.T) {
@@ -41,7 +41,7 @@ func TestManualHasTheFormats(t *testing.T) {
 	for _, format := range slices.Sorted(maps.Keys(keys)) {
 		fmt.Fprintf(&rows, "| %d | %s |\n", format, strings.Join(keys[format], ", "))
 	}
-	checkTable(t, "upgrade.md", "| format | settings of VMs |\n| --- | --- |\n", rows.String())
+	checkTable(t, "howto/upgrade.md", "| format | settings of VMs |\n| --- | --- |\n", rows.String())
 }
 
 // checkTable compares the rows below a header in a page of the manual, or rewrites them.

@@ -89,7 +89,7 @@ func TestNoDiskIsErasedWithoutConsent(t *testing.T) {
 }
 
 func TestManualHasAValidExampleAndAllKeys(t *testing.T) {
-	manual, _ := os.ReadFile("../../../docs/installer.md")
+	manual, _ := os.ReadFile("../../../docs/start/appliance.md")
 	if _, err := Parse(regexp.MustCompile(`(?m)^    name: .*\n(    .*\n)+`).Find(manual)); err != nil {
 		t.Error(err)
 	}

@@ -25,52 +25,63 @@ var sections = []struct {
 	icon   string
 	places []place
 }{
-	{i18n.Say("Summary"), "summary", []place{{path: "/", help: "health", name: i18n.Say("Summary"), below: []string{"/promises"}}}},
+	{i18n.Say("Summary"), "summary", []place{
+		{path: "/", help: "howto/observe#health", name: i18n.Say("Summary"), below: []string{"/promises"}},
+	}},
 	{i18n.Say("VMs"), "vms", []place{
-		{path: "/machines", help: "console-vms", name: i18n.Say("VMs"), below: []string{"/machine", "/screen", "/serial"}},
-		{path: "/media", help: "media", name: i18n.Say("Media")},
-		{path: "/placement", help: "placement", name: i18n.Say("Placement"), opens: Page.ReadsCluster},
-		{path: "/migrations", help: "live-migration", name: i18n.Say("Migrations")},
-		{path: "/estate", help: "estate", name: i18n.Say("Sources"), opens: Page.Administers, below: []string{"/source"}},
 		{
-			path: "/rehearsals", help: "rehearsal", name: i18n.Say("Rehearsals"), opens: Page.Administers,
+			path: "/machines", help: "howto/console#vms-in-the-web-console", name: i18n.Say("VMs"),
+			below: []string{"/machine", "/screen", "/serial"},
+		},
+		{path: "/media", help: "howto/vms#media-and-images", name: i18n.Say("Media")},
+		{path: "/placement", help: "howto/placement", name: i18n.Say("Placement"), opens: Page.ReadsCluster},
+		{path: "/migrations", help: "howto/live-migration", name: i18n.Say("Migrations")},
+		{
+			path: "/estate", help: "howto/imports#move-an-estate", name: i18n.Say("Sources"), opens: Page.Administers,
+			below: []string{"/source"},
+		},
+		{
+			path: "/rehearsals", help: "howto/imports#rehearse-an-import", name: i18n.Say("Rehearsals"), opens: Page.Administers,
 			below: []string{"/rehearsal", "/rehearsal/screen"},
 		},
-		{path: "/trash", help: "trash", name: i18n.Say("Trash")},
+		{path: "/trash", help: "howto/checkpoints#the-trash", name: i18n.Say("Trash")},
 	}},
 	{i18n.Say("Services"), "service", []place{
-		{path: "/groups", help: "groups", name: i18n.Say("Services"), opens: Page.ReadsCluster, below: []string{"/group"}},
+		{path: "/groups", help: "howto/groups", name: i18n.Say("Services"), opens: Page.ReadsCluster, below: []string{"/group"}},
 	}},
 	{i18n.Say("Nodes"), "node", []place{
-		{path: "/nodes", help: "maintenance", name: i18n.Say("Nodes"), opens: Page.ReadsCluster, below: []string{"/node"}},
-		{path: "/fencing", help: "failures#fence-agents", name: i18n.Say("Fencing"), opens: Page.ReadsCluster},
+		{path: "/nodes", help: "howto/servers", name: i18n.Say("Nodes"), opens: Page.ReadsCluster, below: []string{"/node"}},
+		{path: "/fencing", help: "reference/failures#fence-agents", name: i18n.Say("Fencing"), opens: Page.ReadsCluster},
 	}},
 	{i18n.Say("Storage"), "volume", []place{
-		{path: "/storage", help: "storage", name: i18n.Say("Storage"), opens: Page.ReadsCluster, below: []string{"/volume"}},
-		{path: "/san", help: "san", name: i18n.Say("SAN"), opens: Page.ReadsCluster},
+		{path: "/storage", help: "howto/storage#volumes", name: i18n.Say("Storage"), opens: Page.ReadsCluster, below: []string{"/volume"}},
+		{path: "/san", help: "howto/storage#the-san", name: i18n.Say("SAN"), opens: Page.ReadsCluster},
 	}},
 	{i18n.Say("Networks"), "network", []place{
-		{path: "/networks", help: "vm-networks", name: i18n.Say("Networks"), opens: Page.ReadsCluster},
-		{path: "/network-plan", help: "network-plan", name: i18n.Say("Network plan"), opens: Page.ReadsCluster},
+		{path: "/networks", help: "howto/networks#networks-of-vms", name: i18n.Say("Networks"), opens: Page.ReadsCluster},
+		{path: "/network-plan", help: "howto/networks#the-network-plan", name: i18n.Say("Network plan"), opens: Page.ReadsCluster},
 	}},
 	{i18n.Say("Backups"), "backup", []place{
-		{path: "/backups", help: "backup", name: i18n.Say("Backups")},
-		{path: "/points", help: "backup", name: i18n.Say("Restore points")},
-		{path: "/replicas", help: "replica", name: i18n.Say("Replicas"), below: []string{"/replica"}},
+		{path: "/backups", help: "howto/backups", name: i18n.Say("Backups")},
+		{path: "/points", help: "howto/backups", name: i18n.Say("Restore points")},
+		{path: "/replicas", help: "howto/sites", name: i18n.Say("Replicas"), below: []string{"/replica"}},
 	}},
 	{i18n.Say("Events"), "events", []place{
-		{path: "/events", help: "monitoring", name: i18n.Say("Events"), below: []string{"/event"}},
-		{path: "/record", help: "record", name: i18n.Say("Record")},
-		{path: "/tasks", help: "tasks", name: i18n.Say("Tasks"), below: []string{"/job"}},
-		{path: "/failovers", help: "failures", name: i18n.Say("Failovers"), opens: Page.ReadsCluster, below: []string{"/failover"}},
-		{path: "/notifications", help: "monitoring", name: i18n.Say("Notifications"), opens: Page.ReadsCluster},
-		{path: "/record-settings", help: "record", name: i18n.Say("Retention and syslog"), opens: Page.ReadsCluster},
+		{path: "/events", help: "howto/observe", name: i18n.Say("Events"), below: []string{"/event"}},
+		{path: "/record", help: "howto/observe#the-record", name: i18n.Say("Record")},
+		{path: "/tasks", help: "reference/tasks", name: i18n.Say("Tasks"), below: []string{"/job"}},
+		{
+			path: "/failovers", help: "reference/failures", name: i18n.Say("Failovers"), opens: Page.ReadsCluster,
+			below: []string{"/failover"},
+		},
+		{path: "/notifications", help: "howto/observe#notifications", name: i18n.Say("Notifications"), opens: Page.ReadsCluster},
+		{path: "/record-settings", help: "howto/observe#the-record", name: i18n.Say("Retention and syslog"), opens: Page.ReadsCluster},
 	}},
 	{i18n.Say("Cluster"), "settings", []place{
-		{path: "/settings", help: "quorum", name: i18n.Say("Settings"), opens: Page.ReadsCluster},
-		{path: "/maintenance", help: "maintenance", name: i18n.Say("Maintenance"), opens: Page.ReadsCluster, below: []string{"/what-if"}},
-		{path: "/updates", help: "servers#updates", name: i18n.Say("Updates"), opens: Page.ReadsCluster},
-		{path: "/users", help: "accounts", name: i18n.Say("Users"), opens: Page.Administers, below: []string{"/user"}},
+		{path: "/settings", help: "howto/quorum", name: i18n.Say("Settings"), opens: Page.ReadsCluster},
+		{path: "/maintenance", help: "howto/servers", name: i18n.Say("Maintenance"), opens: Page.ReadsCluster, below: []string{"/what-if"}},
+		{path: "/updates", help: "howto/servers#package-updates", name: i18n.Say("Updates"), opens: Page.ReadsCluster},
+		{path: "/users", help: "howto/users", name: i18n.Say("Users"), opens: Page.Administers, below: []string{"/user"}},
 	}},
 }
 
@@ -118,7 +129,7 @@ func (p Page) HelpPath() string {
 			}
 		}
 	}
-	return "/help?page=console"
+	return "/help?page=howto/console"
 }
 
 // mayOpen reports whether the user may open a page. A page that is in no section checks that itself.

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The layout of the slots, in bytes. On a LUN they fill the unused part of a volume's first MiB (docs/volume-format.md).
+// The layout of the slots, in bytes. On a LUN they fill the unused part of a volume's first MiB (docs/develop/storage.md).
 const (
 	// Slots is the number of slots. They are numbered from 1.
 	Slots = 64
