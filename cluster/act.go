@@ -657,7 +657,7 @@ func actionsWhenOff(s *pb.State, l Local, g *pb.Group) []Action {
 		return append(out, report(l, g, pb.GroupState_GROUP_STATE_FAILED, catalog.ProcessEnded.With())...)
 	}
 	if drained(s.Nodes[l.Node]) {
-		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, CodedStartHeld(s, g))...) // another node may run it
+		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, StartHeld(s, g))...) // another node may run it
 	}
 	if me := s.Nodes[l.Node]; g.Type == TypeVM && hasKVM(me) && factsOutdated(me, l) {
 		return out // the node may have rebooted without KVM
@@ -665,7 +665,7 @@ func actionsWhenOff(s *pb.State, l Local, g *pb.Group) []Action {
 	if !inRestartDelay(l, g) && (placing{s: s, wallMS: l.WallMS}).startsWithKVMElsewhere(g) {
 		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, catalog.StartsOnKVM.With())...)
 	}
-	if !l.Lease || !volumesUsable(l, g) || inRestartDelay(l, g) || inStartDelay(s, l, g) || !CodedStartHeld(s, g).IsZero() ||
+	if !l.Lease || !volumesUsable(l, g) || inRestartDelay(l, g) || inStartDelay(s, l, g) || !StartHeld(s, g).IsZero() ||
 		retryWaitsForBackup(g) {
 		return out
 	}

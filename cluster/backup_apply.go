@@ -98,7 +98,7 @@ func (d *Database) backupRun(c *pb.Command, k *pb.BackupRun) *pb.Result {
 		} else if g.Type != TypeVM {
 			return refuse(pb.Code_CODE_REFUSED, catalog.BackupNeedsVM.With(name))
 		} else if d.getsNoBackups(g) {
-			return refuse(pb.Code_CODE_REFUSED, catalog.NotBackedUpHere.With(name, CodedStaleCopy(d.s, g)))
+			return refuse(pb.Code_CODE_REFUSED, catalog.NotBackedUpHere.With(name, StaleCopy(d.s, g)))
 		}
 	}
 	asked := &pb.BackupSchedule{Machines: k.Machines}
@@ -160,9 +160,9 @@ func (d *Database) missBackups(c *pb.Command, b *pb.BackupSchedule) {
 	var first message.Text
 	for _, g := range d.withBackups() {
 		if j := findJob(g, func(j *pb.BackupJob) bool { return j.Schedule == b.Name && j.Attempts == 0 }); j != nil {
-			why := cmp.Or(CodedBackupWaits(d.s, g), catalog.WaitedForBackups.With())
+			why := cmp.Or(BackupWaits(d.s, g), catalog.WaitedForBackups.With())
 			if FormatOf(d.s) >= IdentityFormat {
-				why = cmp.Or(CodedBackupWaitsForPeer(d.s, g, j), why)
+				why = cmp.Or(BackupWaitsForPeer(d.s, g, j), why)
 			}
 			d.endBackup(c, g, j, pb.BackupOutcome_BACKUP_OUTCOME_MISSED, catalog.DidNotBeginInTime.With(why))
 			missed, first = append(missed, g), cmp.Or(first, catalog.VMWithCause.With(g.Name, why))
@@ -235,8 +235,8 @@ func (d *Database) backupBegin(c *pb.Command, k *pb.BackupBegin) *pb.Result {
 		return stale(catalog.NamedGroup.With(g.Name), g.Epoch, k.Epoch)
 	case j.Attempts != k.Attempts || g.Backups.Attempt != nil || k.Off != staysOff(d.s, g):
 		return refuse(pb.Code_CODE_STALE, catalog.BackupAttemptAdvanced.With(j.Id, g.Name))
-	case !CodedBackupWaits(d.s, g).IsZero():
-		return refuse(pb.Code_CODE_REFUSED, catalog.BackupWaits.With(g.Name, CodedBackupWaits(d.s, g)))
+	case !BackupWaits(d.s, g).IsZero():
+		return refuse(pb.Code_CODE_REFUSED, catalog.BackupWaits.With(g.Name, BackupWaits(d.s, g)))
 	case d.outageUnknown(g, j):
 		return refuse(pb.Code_CODE_STALE, catalog.OutageNotRecorded.With(g.Name))
 	case attemptsOn(g.Owner, d.holdings.of(g.Owner).groups)[j.Target] >= BackupsAtOnce(d.s.BackupTargets[j.Target]):
@@ -274,7 +274,7 @@ func (d *Database) interruptBackups(changed []string, all bool) {
 		if a.Epoch != g.Epoch {
 			d.interruptBackup(g, catalog.GivenToAnotherNode.With())
 		}
-		d.interruptBackup(g, CodedBackupWaits(d.s, g))
+		d.interruptBackup(g, BackupWaits(d.s, g))
 		if a.Off != staysOff(d.s, g) {
 			d.interruptBackup(g, catalog.StartedOrStopped.With())
 		}
@@ -316,7 +316,7 @@ func (d *Database) backupEnd(c *pb.Command, k *pb.BackupEnd) *pb.Result {
 	case k.Point != nil:
 		d.backupDone(c, g, j, k.Point)
 	default:
-		why := cmp.Or(a.CodedInterrupted.Text(a.Interrupted), CodedBackupWaits(d.s, g))
+		why := cmp.Or(a.CodedInterrupted.Text(a.Interrupted), BackupWaits(d.s, g))
 		d.repeatBackup(c, g, j, cmp.Or(why, k.CodedReason.Text(k.Reason)), k.Failed && why.IsZero())
 	}
 	return ok()

@@ -8,14 +8,9 @@ import (
 // AttachFormat is the format from which a running VM can get disks of a restore point.
 const AttachFormat = 16
 
-// InterruptsAttachment names the operation that waits until a VM's attached disks are gone, or returns an empty string. The holder
+// InterruptsAttachment names the operation that waits until a VM's attached disks are gone, or returns an empty text. The holder
 // of the claim watches it.
-func InterruptsAttachment(s *pb.State, name string) string {
-	return CodedInterruptsAttachment(s, name).String()
-}
-
-// CodedInterruptsAttachment is InterruptsAttachment for texts with codes.
-func CodedInterruptsAttachment(s *pb.State, name string) message.Text {
+func InterruptsAttachment(s *pb.State, name string) message.Text {
 	for _, a := range activities(s, name) {
 		if !a.idle && OverlapOf(opAttach, a.op) == Interrupts {
 			return a.title()

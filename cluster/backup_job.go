@@ -43,14 +43,9 @@ func CaptureOpen(g *pb.Group) bool {
 	return g.GetBackups().GetAttempt() != nil && !mutant.On("moves with an open capture")
 }
 
-// BackupWaits returns why a VM cannot be backed up now, or an empty string. A command that makes the result
+// BackupWaits returns why a VM cannot be backed up now, or an empty text. A command that makes the result
 // non-empty interrupts a backup in progress, so this function is part of Apply's rules.
-func BackupWaits(s *pb.State, g *pb.Group) string {
-	return CodedBackupWaits(s, g).String()
-}
-
-// CodedBackupWaits is BackupWaits for texts with codes.
-func CodedBackupWaits(s *pb.State, g *pb.Group) message.Text {
+func BackupWaits(s *pb.State, g *pb.Group) message.Text {
 	if claim, held := blockingClaim(s, g.Name, opBackup); held {
 		return catalog.TaskComesFirst.With(claim.title())
 	}
@@ -103,7 +98,7 @@ func staysOff(s *pb.State, g *pb.Group) bool {
 		return g.Restarts >= maxRestarts
 	}
 	_, claimed := blockingClaim(s, g.Name, opStart)
-	return g.Status.State == pb.GroupState_GROUP_STATE_OFFLINE && !claimed && !CodedStartHeld(s, g).IsZero()
+	return g.Status.State == pb.GroupState_GROUP_STATE_OFFLINE && !claimed && !StartHeld(s, g).IsZero()
 }
 
 // retryWaitsForBackup reports whether the next attempt to start a VM that keeps failing waits for its backup, which it would otherwise
@@ -150,9 +145,9 @@ func backupActions(s *pb.State, l Local, groups []*pb.Group) (out []Action) {
 		case l.Moving[g.Name] || m.Hung || m.Ending:
 		case a != nil:
 			out = append(out, CleanBackup{Group: g.Name, Attempt: a.Id, Epoch: g.Epoch, Off: a.Off})
-		case l.Lease && volumesUsable(l, g) && CodedBackupWaits(s, g).IsZero() && here != staysOff(s, g) && here == m.Running:
+		case l.Lease && volumesUsable(l, g) && BackupWaits(s, g).IsZero() && here != staysOff(s, g) && here == m.Running:
 			for _, j := range g.Backups.Jobs {
-				if firstFor(g, j.Target) == j && !BackupDelayed(j, l.WallMS) && CodedBackupWaitsForPeer(s, g, j).IsZero() {
+				if firstFor(g, j.Target) == j && !BackupDelayed(j, l.WallMS) && BackupWaitsForPeer(s, g, j).IsZero() {
 					line = append(line, ready{g, j})
 				}
 			}
@@ -207,13 +202,8 @@ func BackupDelayed(j *pb.BackupJob, nowMS int64) bool {
 	return left > 0 && left <= slices.Max(retryDelays(j)).Milliseconds()
 }
 
-// BackupInterrupted returns why an attempt must end without a restore point, or an empty string.
-func BackupInterrupted(g *pb.Group, attempt uint64) string {
-	return CodedBackupInterrupted(g, attempt).String()
-}
-
-// CodedBackupInterrupted is BackupInterrupted for texts with codes.
-func CodedBackupInterrupted(g *pb.Group, attempt uint64) message.Text {
+// BackupInterrupted returns why an attempt must end without a restore point, or an empty text.
+func BackupInterrupted(g *pb.Group, attempt uint64) message.Text {
 	if a := g.GetBackups().GetAttempt(); a.GetId() == attempt {
 		return a.GetCodedInterrupted().Text(a.GetInterrupted())
 	}

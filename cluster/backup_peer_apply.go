@@ -46,7 +46,7 @@ func noPeer(name string) *pb.Result {
 // peerAdd adds a peer, or updates the keys and addresses of an existing peer with that name.
 func (d *Database) peerAdd(c *pb.Command, k *pb.PeerAdd) *pb.Result {
 	p, invited := k.Peer, d.s.Invitation
-	if err := CodedCheckNewLabel(d.s, catalog.NounPeer.With(), p.GetName(), others(d.s.Peers, p.GetName())); err != nil {
+	if err := CheckNewLabel(d.s, catalog.NounPeer.With(), p.GetName(), others(d.s.Peers, p.GetName())); err != nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	was := d.s.Peers[p.Name]

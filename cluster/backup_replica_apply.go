@@ -179,7 +179,7 @@ func (d *Database) replicaSent(c *pb.Command, g *pb.Group, a *pb.BackupAttempt, 
 	case k.Point != nil:
 		d.recordReplicaPoint(c, r, k.Point, a.Off)
 		r.Job, r.Final = job.Id, r.Role == leaving && a.Off && a.Interrupted == ""
-	case k.Failed && a.Interrupted == "" && CodedBackupWaits(d.s, g).IsZero():
+	case k.Failed && a.Interrupted == "" && BackupWaits(d.s, g).IsZero():
 		r.Job = job.Id
 		r.Fault, r.CodedFault = k.Reason, k.CodedReason
 	default:
@@ -197,7 +197,7 @@ func (d *Database) replicaReceive(c *pb.Command, k *pb.ReplicaReceive) *pb.Resul
 	if res := d.refuseMovingStore(k); res != nil {
 		return res
 	}
-	if err := CodedCheckLabel(d.s, catalog.NounMachine.With(), theirs.GetMachine()); err != nil {
+	if err := CheckLabel(d.s, catalog.NounMachine.With(), theirs.GetMachine()); err != nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if res := refuseTimes(theirs.EveryMs, theirs.KeepMs); res != nil {
@@ -207,7 +207,7 @@ func (d *Database) replicaReceive(c *pb.Command, k *pb.ReplicaReceive) *pb.Resul
 	switch {
 	case r == nil && (k.Point != nil || k.Fault != ""):
 		return refuse(pb.Code_CODE_REFUSED, catalog.ReplicaRemovedMeanwhile.With(theirs.Machine, here))
-	case r == nil && CodedCheckNewLabel(d.s, catalog.NounMachine.With(), theirs.Machine, others(d.s.Groups, "")) != nil, r != nil &&
+	case r == nil && CheckNewLabel(d.s, catalog.NounMachine.With(), theirs.Machine, others(d.s.Groups, "")) != nil, r != nil &&
 		r.Peer != k.Peer:
 		return refuse(pb.Code_CODE_REFUSED, catalog.ReplicaNameTaken.With(here, theirs.Machine))
 	case r == nil:

@@ -51,7 +51,7 @@ func (d *Database) backupTargetSet(c *pb.Command, k *pb.BackupTargetSet) *pb.Res
 }
 
 func (d *Database) backupTargetAdd(c *pb.Command, t *pb.BackupTarget) *pb.Result {
-	if err := CodedCheckNewLabel(d.s, catalog.NounBackupTarget.With(), t.Name, maps.Keys(d.s.BackupTargets)); err != nil {
+	if err := CheckNewLabel(d.s, catalog.NounBackupTarget.With(), t.Name, maps.Keys(d.s.BackupTargets)); err != nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.s.BackupTargets)) {
@@ -97,7 +97,7 @@ func (d *Database) backupScheduleSet(c *pb.Command, k *pb.BackupScheduleSet) *pb
 		return refuse(pb.Code_CODE_INVALID, catalog.ScheduleInvalid.With())
 	}
 	old := d.s.BackupSchedules[b.Name]
-	if err := CodedCheckNewLabel(d.s, catalog.NounBackupSchedule.With(), b.Name, others(d.s.BackupSchedules, b.Name)); err != nil {
+	if err := CheckNewLabel(d.s, catalog.NounBackupSchedule.With(), b.Name, others(d.s.BackupSchedules, b.Name)); err != nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	switch err := PlanOf(b, nil).Check(); {

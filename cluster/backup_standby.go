@@ -15,13 +15,8 @@ func IsStandbyCopy(s *pb.State, name string) bool {
 	return s.Replicas[name].GetRole() == standby && !mutant.On("standby copy is backed up")
 }
 
-// StaleCopy returns why the disks of a VM must not be backed up as current, or an empty string.
-func StaleCopy(s *pb.State, g *pb.Group) string {
-	return CodedStaleCopy(s, g).String()
-}
-
-// CodedStaleCopy is StaleCopy for texts with codes.
-func CodedStaleCopy(s *pb.State, g *pb.Group) message.Text {
+// StaleCopy returns why the disks of a VM must not be backed up as current, or an empty text.
+func StaleCopy(s *pb.State, g *pb.Group) message.Text {
 	r := s.Replicas[g.GetName()]
 	switch {
 	case IsStandbyCopy(s, g.GetName()):
@@ -33,17 +28,12 @@ func CodedStaleCopy(s *pb.State, g *pb.Group) message.Text {
 }
 
 // BackupWaitsForPeer returns why a backup job waits until the peer has reported whether it took the VM over,
-// or an empty string.
-func BackupWaitsForPeer(s *pb.State, g *pb.Group, j *pb.BackupJob) string {
-	return CodedBackupWaitsForPeer(s, g, j).String()
-}
-
-// CodedBackupWaitsForPeer is BackupWaitsForPeer for texts with codes.
-func CodedBackupWaitsForPeer(s *pb.State, g *pb.Group, j *pb.BackupJob) message.Text {
+// or an empty text.
+func BackupWaitsForPeer(s *pb.State, g *pb.Group, j *pb.BackupJob) message.Text {
 	if IsReplicaTarget(j.GetTarget()) || IsStandbyCopy(s, g.Name) { // before IdentityFormat a standby copy gets jobs, which fail
 		return message.Text{}
 	}
-	return CodedStaleCopy(s, g)
+	return StaleCopy(s, g)
 }
 
 // getsNoBackups reports whether Apply queues no backups of a VM.
@@ -80,12 +70,7 @@ func Unscheduled(s *pb.State, name string) string {
 }
 
 // UnscheduledText describes the result of Unscheduled.
-func UnscheduledText(name, cluster string) string {
-	return CodedUnscheduledText(name, cluster).String()
-}
-
-// CodedUnscheduledText is UnscheduledText for texts with codes.
-func CodedUnscheduledText(name, cluster string) message.Text {
+func UnscheduledText(name, cluster string) message.Text {
 	return catalog.UnscheduledAtSite.With(name, cluster)
 }
 
@@ -99,9 +84,9 @@ func (d *Database) backupsFollow(c *pb.Command, name string, planned bool) {
 		return
 	}
 	if g := d.s.Groups[name]; g.GetBackups() != nil && IsStandbyCopy(d.s, name) {
-		d.cancelBackups(c, g, CodedStaleCopy(d.s, g), func(j *pb.BackupJob) bool { return !IsReplicaTarget(j.Target) })
+		d.cancelBackups(c, g, StaleCopy(d.s, g), func(j *pb.BackupJob) bool { return !IsReplicaTarget(j.Target) })
 	}
 	if there := Unscheduled(d.s, name); there != "" {
-		d.eventAt(c, d.warningUnlessAsked(planned), name, catalog.BackupUnscheduledAfterFailover.With(CodedUnscheduledText(name, there)))
+		d.eventAt(c, d.warningUnlessAsked(planned), name, catalog.BackupUnscheduledAfterFailover.With(UnscheduledText(name, there)))
 	}
 }

@@ -68,11 +68,11 @@ func TestBackupAfterAnOutageWaitsForThePeer(t *testing.T) {
 	a.scheduleBackups()
 	job := a.nextSlot()[0]
 	a.alive()
-	if BackupWaitsForPeer(a.State(), a.State().Groups["sql"], job) == "" {
+	if BackupWaitsForPeer(a.State(), a.State().Groups["sql"], job).String() == "" {
 		t.Error("after an outage the backup begins although the peer may have taken the VM over")
 	}
 	a.hear(b)
-	if why := BackupWaitsForPeer(a.State(), a.State().Groups["sql"], job); why != "" {
+	if why := BackupWaitsForPeer(a.State(), a.State().Groups["sql"], job).String(); why != "" {
 		t.Errorf("the peer has not taken the VM over, and the backup waits: %s", why)
 	}
 }

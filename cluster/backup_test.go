@@ -77,7 +77,7 @@ func TestOperationInterruptsABackupAndWaitsForItsEnd(t *testing.T) {
 		d.must(askBackup("sql"))
 		attempt := d.must(beginBackup(only[RunBackup](t, d.storageActs(2, running)))).Number
 		d.must(ask)
-		if got := BackupInterrupted(d.s.Groups["sql"], attempt); got != why || begins() != 0 {
+		if got := BackupInterrupted(d.s.Groups["sql"], attempt).String(); got != why || begins() != 0 {
 			t.Errorf("%s: BackupInterrupted = %q and %d actions begin, want that reason and no action before the backup ends", why, got, begins())
 		}
 		only[CleanBackup](t, d.storageActs(2, running))

@@ -55,7 +55,7 @@ func CheckpointsUnsettled(g *pb.Group) bool {
 func reverting(g *pb.Group) bool { return g.Checkpoints.GetRequest().GetRevert() != 0 }
 
 func refuseCheckpointsBusy(s *pb.State, g *pb.Group) *pb.Result {
-	why := cmp.Or(CodedWaitsFor(s, g.Name, opRename, 0), catalog.CheckpointListUnwritten.With())
+	why := cmp.Or(WaitsFor(s, g.Name, opRename, 0), catalog.CheckpointListUnwritten.With())
 	return refuse(pb.Code_CODE_REFUSED, catalog.VMIsBusy.With(g.Name, why))
 }
 
@@ -117,7 +117,7 @@ func (d *Database) checkpointCreate(c *pb.Command, k *pb.CheckpointCreate) *pb.R
 	if slices.Contains(names, name) {
 		return refuse(pb.Code_CODE_INVALID, catalog.CheckpointExists.With(g.Name, name))
 	}
-	if err := CodedCheckNewLabel(d.s, catalog.NounCheckpoint.With(), name, slices.Values(names)); err != nil {
+	if err := CheckNewLabel(d.s, catalog.NounCheckpoint.With(), name, slices.Values(names)); err != nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	return request(c, g, &pb.CheckpointRequest{Name: name, Memory: k.Memory, Freeze: k.Freeze && isOnline(g)})
@@ -141,7 +141,7 @@ func (d *Database) checkpointRename(c *pb.Command, k *pb.CheckpointRename) *pb.R
 	if slices.Contains(names, k.Name) {
 		return refuse(pb.Code_CODE_INVALID, catalog.CheckpointExists.With(g.Name, k.Name))
 	}
-	if err := CodedCheckNewLabel(d.s, catalog.NounCheckpoint.With(), k.Name, slices.Values(names)); err != nil {
+	if err := CheckNewLabel(d.s, catalog.NounCheckpoint.With(), k.Name, slices.Values(names)); err != nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	d.event(c, g.Name, catalog.CheckpointRenamed.With(renamed.Name, g.Name, k.Name))

@@ -239,7 +239,7 @@ func randomCommand(r *rand.Rand) *pb.Command {
 		return &pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: "sql", Id: n(), Epoch: n()}}}
 	case 16:
 		return []*pb.Command{
-			storageStart("Volume2"), storageStart("Volume1"), storageBegin(n()), storageSwitch(n(), n()), StorageFailed("sql", n(), "x"),
+			storageStart("Volume2"), storageStart("Volume1"), storageBegin(n()), storageSwitch(n(), n()), StorageFailed("sql", n(), message.Plain("x")),
 			StorageEnded("sql", n()),
 		}[r.IntN(6)]
 	case 8:

@@ -22,7 +22,7 @@ const (
 
 func (d *Database) clusterSet(c *pb.Command, k *pb.ClusterSet) *pb.Result {
 	if k.Name != nil && *k.Name != d.s.Cluster.Name {
-		if err := CodedCheckName(catalog.NounCluster.With(), *k.Name); err != nil {
+		if err := CheckName(catalog.NounCluster.With(), *k.Name); err != nil {
 			return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 		}
 		d.rememberClusterName()

@@ -15,7 +15,7 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	if g == nil {
 		return refuse(pb.Code_CODE_INVALID, catalog.GroupCommandEmpty.With())
 	}
-	if err := CodedCheckNewLabel(d.s, catalog.NounGroup.With(), g.Name, others(d.s.Groups, g.Name)); err != nil {
+	if err := CheckNewLabel(d.s, catalog.NounGroup.With(), g.Name, others(d.s.Groups, g.Name)); err != nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if g.Type == TypeCluster {
@@ -389,7 +389,7 @@ func (d *Database) refuseReport(g *pb.Group, k *pb.GroupReport) *pb.Result {
 	if k.Status.State == pb.GroupState_GROUP_STATE_STARTING && Sends(d.s.Replicas[g.Name]) && d.s.Alive.GetTerm() != d.term {
 		return refuse(pb.Code_CODE_STALE, catalog.OutageNotRecorded.With(g.Name))
 	}
-	if why := CodedStartHeld(d.s, g); !why.IsZero() && k.Status.State == pb.GroupState_GROUP_STATE_STARTING {
+	if why := StartHeld(d.s, g); !why.IsZero() && k.Status.State == pb.GroupState_GROUP_STATE_STARTING {
 		return refuse(pb.Code_CODE_REFUSED, catalog.DoesNotStart.With(g.Name, why))
 	}
 	return nil

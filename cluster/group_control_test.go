@@ -97,7 +97,7 @@ func TestPowerOfAPausedVMIsCutWithoutResumingIt(t *testing.T) {
 func TestControlNamesTheChangeThatItWaitsFor(t *testing.T) {
 	d, _ := during(t, opDiskChange, true)
 	d.must(control(opRestart))
-	if why := TaskWaits(d.s, d.taskOf(opRestart)); !strings.Contains(why, "change of the disks") {
+	if why := TaskWaits(d.s, d.taskOf(opRestart)).String(); !strings.Contains(why, "change of the disks") {
 		t.Errorf("the restart waits because %q, want the change of the disks", why)
 	}
 }

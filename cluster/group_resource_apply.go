@@ -98,9 +98,9 @@ func (d *Database) resourceSet(c *pb.Command, k *pb.ResourceSet) *pb.Result {
 	}
 	g.Resources, g.Volume = all, volumeOf(all)
 	if k.Add {
-		d.event(c, g.Name, catalog.ResourceAdded.With(next.Name, g.Name, CodedDescribeResource(next)))
+		d.event(c, g.Name, catalog.ResourceAdded.With(next.Name, g.Name, DescribeResource(next)))
 	} else {
-		d.event(c, g.Name, catalog.ResourceChanged.With(next.Name, g.Name, CodedDescribeResource(next)))
+		d.event(c, g.Name, catalog.ResourceChanged.With(next.Name, g.Name, DescribeResource(next)))
 	}
 	return ok()
 }
@@ -387,12 +387,7 @@ func (d *Database) resourceRemove(c *pb.Command, k *pb.ResourceRemove) *pb.Resul
 }
 
 // DescribeResource returns a resource in one line, without secrets.
-func DescribeResource(r *pb.Resource) string {
-	return CodedDescribeResource(r).String()
-}
-
-// CodedDescribeResource is DescribeResource for texts with codes.
-func CodedDescribeResource(r *pb.Resource) message.Text {
+func DescribeResource(r *pb.Resource) message.Text {
 	out := message.Plain(r.Type)
 	typ, _ := resources.TypeNamed(r.Type) // a type from a later version is described by its name only
 	for _, s := range typ.Settings {

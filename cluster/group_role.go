@@ -19,11 +19,6 @@ import (
 // TypeRole is the type of a group of resources.
 const TypeRole = "role"
 
-// RoleFormat is a database format that has such groups.
-//
-// Deprecated: every supported format has them.
-const RoleFormat = 7
-
 // Defaults of the policy of a resource.
 const (
 	LooksAlive      = 5 * time.Second
@@ -162,14 +157,9 @@ func roleAddresses(h *Holdings, node uint64) map[string]bool {
 	return out
 }
 
-// AddressLost returns why an address cannot be on a node, or an empty string: the node is not on
+// AddressLost returns why an address cannot be on a node, or an empty text: the node is not on
 // its network, or the network has lost the node.
-func AddressLost(s *pb.State, address string, node uint64) string {
-	return CodedAddressLost(s, address, node).String()
-}
-
-// CodedAddressLost is AddressLost for texts with codes.
-func CodedAddressLost(s *pb.State, address string, node uint64) message.Text {
+func AddressLost(s *pb.State, address string, node uint64) message.Text {
 	return addressUnreachable(s, &pb.Group{Address: address}, node)
 }
 
@@ -178,7 +168,7 @@ func CodedAddressLost(s *pb.State, address string, node uint64) message.Text {
 func roleLacks(s *pb.State, g *pb.Group, node uint64) message.Text {
 	for _, r := range g.Resources {
 		if ip := settingFor(r, resources.UseAddress); ip != "" {
-			if why := CodedAddressLost(s, ip, node); !why.IsZero() {
+			if why := AddressLost(s, ip, node); !why.IsZero() {
 				return why
 			}
 		}

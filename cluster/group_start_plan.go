@@ -63,7 +63,7 @@ func PlanStart(s *pb.State, name string, wish StartWish, now time.Time) (StartPl
 		resize(sized, wish.Size)
 	}
 	if wish.Node != 0 {
-		if why := cmp.Or(CodedBarred(s, sized, wish.Node), CodedDevicesLacking(s, sized, s.Nodes[wish.Node])); !why.IsZero() {
+		if why := cmp.Or(Barred(s, sized, wish.Node), DevicesLacking(s, sized, s.Nodes[wish.Node])); !why.IsZero() {
 			return stay, errCannotStartOn(s, g, wish.Node, why)
 		}
 	}
@@ -148,12 +148,12 @@ func PlaceStart(s *pb.State, g *pb.Group, wish StartWish, now time.Time) (StartP
 	}
 	switch {
 	case best.Node == 0 && !ownerIsLargeEnough:
-		return StartPlan{}, catalog.NoNodeForStart.Err(g.Name, best.CodedExplain())
+		return StartPlan{}, catalog.NoNodeForStart.Err(g.Name, best.Explain())
 	case best.Node == 0 || best.Node == g.Owner:
 		return stay, nil
 	}
 	plan := on(best.Node)
-	whyText := best.CodedChosen("")
+	whyText := best.Chosen("")
 	plan.Why, plan.CodedWhy = whyText.String(), whyText
 	return plan, nil
 }

@@ -31,7 +31,7 @@ func (d *Database) notifyAdd(c *pb.Command, k *pb.NotifyAdd) *pb.Result {
 	if t == nil || (t.Mail == nil) == (t.Webhook == "") {
 		return refuse(pb.Code_CODE_INVALID, catalog.NotifyTargetIncomplete.With())
 	}
-	if err := CodedCheckNewLabel(d.s, catalog.NounTarget.With(), t.Name, maps.Keys(d.s.Notify)); err != nil {
+	if err := CheckNewLabel(d.s, catalog.NounTarget.With(), t.Name, maps.Keys(d.s.Notify)); err != nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if len(d.s.Notify) >= maxNotifyTargets {

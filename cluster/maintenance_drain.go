@@ -238,7 +238,7 @@ func (p *planner) place(g *pb.Group, how string) (as string, to uint64, why mess
 		return LeaveNot, 0, message.Concat(catalog.NoOtherNode.With(), best.RejectionsWithout(owner.GetName()))
 	}
 	if best.Node == 0 {
-		return LeaveNot, 0, best.CodedExplain()
+		return LeaveNot, 0, best.Explain()
 	}
 	p.take(best.Node, need)
 	p.with.now[g.Name] = best.Node
@@ -275,7 +275,7 @@ func (p *planner) unfit(g *pb.Group, node uint64, how string) message.Text {
 		}
 	}
 	if how != LeaveOff {
-		return cmp.Or(CodedDevicesLacking(p.s, g, n), p.uplinksUnfit(g, n, how))
+		return cmp.Or(DevicesLacking(p.s, g, n), p.uplinksUnfit(g, n, how))
 	}
 	return message.Text{}
 }

@@ -92,7 +92,7 @@ func (p *planner) failbackCommand(in Input, g *pb.Group, n *pb.Node) (cmd *pb.Co
 		p.with.addFollowers(p.with.relations(g.Name), g, &set[0])
 	}
 	if to := resources.Place(need, set); to.Node == 0 {
-		return nil, to.Explain()
+		return nil, to.Explain().String()
 	}
 	p.take(n.Id, need)
 	p.with.now[g.Name] = n.Id

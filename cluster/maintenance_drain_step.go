@@ -200,7 +200,7 @@ func (c *Controller) leave(in Input, n *pb.Node, l Leave, moving *int) (cmd *pb.
 	case l.How == LeaveLive && set.GetTimes() < maxSetbacks || l.How == LeaveLive && n.Drain.Force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED:
 		delete(c.drains.stuck, l.Name)
 		if set != nil {
-			why = catalog.MigrationWillBeRetried.With(nodeNamed(in.State, set.To), resources.CodedOften(int(set.Times)), set.CodedWhy.Text(set.Why))
+			why = catalog.MigrationWillBeRetried.With(nodeNamed(in.State, set.To), resources.Often(int(set.Times)), set.CodedWhy.Text(set.Why))
 		}
 		if c.pauses(in, l.Name, set) || *moving >= MovesOut(in.State) {
 			return nil, why

@@ -114,7 +114,7 @@ func (m *shutdownMemory) isPoweredOn(in Input, x *pb.Shutdown) bool {
 func anyStarts(s *pb.State) bool {
 	for _, g := range s.Groups {
 		started := runs(s, g) || pausedOnRequest(g)
-		if g.Type != TypeCluster && g.Desire == pb.Desire_DESIRE_STARTED && !started && g.Restarts == 0 && CodedStartHeld(s, g).IsZero() {
+		if g.Type != TypeCluster && g.Desire == pb.Desire_DESIRE_STARTED && !started && g.Restarts == 0 && StartHeld(s, g).IsZero() {
 			return true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 )
 
 // inShutdown is the reason why something waits during a shutdown.
@@ -87,7 +88,7 @@ func (o *outage) restarts(node uint64) {
 func (o *outage) checkMayStart(want ...string) {
 	o.t.Helper()
 	may := (&Database{s: o.s}).groupsMatching(func(g *pb.Group) bool {
-		return g.Type == TypeVM && g.Desire == pb.Desire_DESIRE_STARTED && StartHeld(o.s, g) == ""
+		return g.Type == TypeVM && g.Desire == pb.Desire_DESIRE_STARTED && StartHeld(o.s, g).String() == ""
 	})
 	if got := someNames(may).String(); got != strings.Join(want, ", ") {
 		o.t.Fatalf("these may start: %q, want %q", got, want)
@@ -159,7 +160,7 @@ func TestShutdownStopsWhatCannotBeSavedAndDoesNotWaitForever(t *testing.T) {
 	o := newOutage(t)
 	o.begin()
 	o.step(time.Second, "save web")
-	o.must(EndSave("web", o.s.Groups["web"].Saving.Id, "the volume is full"))
+	o.must(EndSave("web", o.s.Groups["web"].Saving.Id, message.Plain("the volume is full")))
 	o.step(time.Second, "stop web")
 	o.step(wavePatience, "save sql")
 }

@@ -51,7 +51,7 @@ func (c *Controller) update(in Input) []*pb.Command {
 	if at.Step <= pb.UpdateStep_UPDATE_STEP_DRAIN && n != nil && quarantined(n) && canTurnBack(u) {
 		return []*pb.Command{updateStop(u, at, catalog.UpdateNodeQuarantined.With(n.Name))} // its trial could only fail
 	}
-	lacks := CodedUpdateWaits(in.State)
+	lacks := UpdateWaits(in.State)
 	stands, never := hasQuorumWithout(in, at.Node)
 	if u.Image != nil && len(in.State.Nodes) == 1 { // its VMs are saved or stopped, so nothing needs the quorum
 		stands, never = true, false
@@ -93,13 +93,8 @@ func updateStop(u *pb.Update, at *pb.UpdateNode, why message.Text) *pb.Command {
 	}}}
 }
 
-// UpdateWaits returns what a running update waits for, by the database, or an empty string.
-func UpdateWaits(s *pb.State) string {
-	return CodedUpdateWaits(s).String()
-}
-
-// CodedUpdateWaits is UpdateWaits for texts with codes.
-func CodedUpdateWaits(s *pb.State) message.Text {
+// UpdateWaits returns what a running update waits for, by the database, or an empty text.
+func UpdateWaits(s *pb.State) message.Text {
 	u := s.Cluster.GetUpdate()
 	at := updateAt(u)
 	n := s.Nodes[at.GetNode()]

@@ -80,7 +80,7 @@ func copyStorage(s *pb.State, l Local, g *pb.Group, mv *pb.StorageMove, running,
 	switch {
 	case mv.Begun:
 		return []Action{
-			Report{What: storageReport(g.Name), Command: CodedStorageFailed(g.Name, mv.Id, catalog.ClusterdStoppedInCopy.With())},
+			Report{What: storageReport(g.Name), Command: StorageFailed(g.Name, mv.Id, catalog.ClusterdStoppedInCopy.With())},
 		}
 	case !running && !off, !l.Lease, !Usable(l, mv.From), !Usable(l, mv.To), staysQueued(s, g, opStorageMove):
 		return nil // the condition may be temporary
@@ -89,12 +89,7 @@ func copyStorage(s *pb.State, l Local, g *pb.Group, mv *pb.StorageMove, running,
 }
 
 // StorageFailed returns the command that cancels a move.
-func StorageFailed(group string, move uint64, reason string) *pb.Command {
-	return CodedStorageFailed(group, move, message.Plain(reason))
-}
-
-// CodedStorageFailed is StorageFailed for texts with codes.
-func CodedStorageFailed(group string, move uint64, reason message.Text) *pb.Command {
+func StorageFailed(group string, move uint64, reason message.Text) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_StorageMoveFail{StorageMoveFail: &pb.StorageMoveFail{
 		Group: group, Id: move, Reason: reason.String(),
 		CodedReason: messagepb.Of(reason),

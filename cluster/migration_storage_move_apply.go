@@ -47,7 +47,7 @@ func refuseVolumeCopying(s *pb.State, volume string) *pb.Result {
 	if len(names) == 0 {
 		return nil
 	}
-	return refuse(pb.Code_CODE_REFUSED, catalog.VolumeCannotClose.With(volume, CodedWaitsFor(s, names[0], opStorageMove, 0)))
+	return refuse(pb.Code_CODE_REFUSED, catalog.VolumeCannotClose.With(volume, WaitsFor(s, names[0], opStorageMove, 0)))
 }
 
 func (d *Database) storageMoveStart(c *pb.Command, k *pb.StorageMoveStart) *pb.Result {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 )
 
 // twoVolumes returns a cluster with two volumes and a VM that runs on node 2.
@@ -108,7 +109,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 	if d.holdings.nodes[2].volumes["Volume2"] != 1 {
 		t.Errorf("VMs per volume after the switch = %v, want 1 on Volume2", d.holdings.nodes[2].volumes)
 	}
-	d.refused(StorageFailed("sql", id, "x"), "already on Volume2")
+	d.refused(StorageFailed("sql", id, message.Plain("x")), "already on Volume2")
 	d.refused(storageStart("Volume1"), "the cleanup after the storage move of sql on Volume1")
 	clean := only[CleanStorage](t, d.storageActs(2, running))
 	if clean.Volume != "Volume1" || clean.Move != id || !clean.Reached || clean.Lane() != move.Lane() {
@@ -133,12 +134,14 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 // the VM after the copy.
 func TestStaleStorageSwitchIsRefused(t *testing.T) {
 	for what, happens := range map[string]func(*db, uint64){
-		"it is given up":        func(d *db, id uint64) { d.must(StorageFailed("sql", id, "the administrator gave it up")) },
+		"it is given up": func(d *db, id uint64) {
+			d.must(StorageFailed("sql", id, message.Plain("the administrator gave it up")))
+		},
 		"the VM restarts":       func(d *db, _ uint64) { d.must(status(2, 1, pb.GroupState_GROUP_STATE_STARTING)) },
 		"another node takes it": func(d *db, _ uint64) { failOver(d) },
 		"quorum is forced":      func(d *db, _ uint64) { d.Force(1, 1) },
 		"it is begun once again": func(d *db, id uint64) {
-			d.must(StorageFailed("sql", id, "x"))
+			d.must(StorageFailed("sql", id, message.Plain("x")))
 			d.must(StorageEnded("sql", id))
 			d.must(storageBegin(d.must(storageStart("Volume2")).Number))
 		},
@@ -187,7 +190,7 @@ func TestInterruptedCopyIsAbandoned(t *testing.T) {
 	// A storage move that has not begun leaves no files.
 	d = twoVolumes(t)
 	id = d.must(storageStart("Volume2")).Number
-	d.must(StorageFailed("sql", id, "x"))
+	d.must(StorageFailed("sql", id, message.Plain("x")))
 	if step := d.State().Groups["sql"].StorageMove.Step; step != pb.StorageStep_STORAGE_STEP_ENDED {
 		t.Errorf("step = %v, want ended", step)
 	}
@@ -231,7 +234,7 @@ func TestStorageMoveRefused(t *testing.T) {
 	d.State().Volumes["Volume2"].Status[2].State = "redirected"
 	save := d.must(&pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: "sql"}}}).Number
 	d.refused(storageStart("Volume2"), "the save of sql")
-	d.must(EndSave("sql", save, "x"))
+	d.must(EndSave("sql", save, message.Plain("x")))
 	m := d.must(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}).Number
 	d.refused(storageStart("Volume2"), "the migration of sql to s1")
 	d.must(&pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "sql", Id: m}}})
@@ -246,7 +249,7 @@ func TestLeftoverOnRemovedVolumeIsForgotten(t *testing.T) {
 	d := twoVolumes(t)
 	id := d.must(storageStart("Volume2")).Number
 	d.must(storageBegin(id))
-	d.must(StorageFailed("sql", id, "x"))
+	d.must(StorageFailed("sql", id, message.Plain("x")))
 	d.must(&pb.Command{Kind: &pb.Command_VolumeRemove{VolumeRemove: &pb.VolumeRemove{Name: "Volume2"}}})
 	if rep := only[Report](t, d.storageActs(2, running)); rep.Command.GetStorageMoveEnd() == nil {
 		t.Errorf("report = %v, want StorageMoveEnd", rep)

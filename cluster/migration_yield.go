@@ -95,7 +95,7 @@ func readyBackup(s *pb.State, l Local, g *pb.Group, groups []*pb.Group, matches 
 	running := attemptsOn(l.Node, groups)
 	return findJob(g, func(j *pb.BackupJob) bool {
 		return !IsReplicaTarget(j.Target) && firstFor(g, j.Target) == j && !BackupDelayed(j, l.WallMS) && matches(j) &&
-			CodedBackupWaitsForPeer(s, g, j).IsZero() && running[j.Target] < BackupsAtOnce(s.BackupTargets[j.Target])
+			BackupWaitsForPeer(s, g, j).IsZero() && running[j.Target] < BackupsAtOnce(s.BackupTargets[j.Target])
 	})
 }
 

@@ -47,11 +47,11 @@ func TestQueuedMoveHoldsUpNoBackupAndNoChange(t *testing.T) {
 			runs := slices.DeleteFunc(d.ownerActs(true), func(a Action) bool { return !is[RunBackup](a) })
 			attempt := d.must(beginBackup(only[RunBackup](t, runs)))
 			g := d.s.Groups["sql"]
-			if why := BackupInterrupted(g, attempt.Number); why != "" {
+			if why := BackupInterrupted(g, attempt.Number).String(); why != "" {
 				t.Errorf("BackupInterrupted of a %v beside a queued %v = %q, want empty", job, move, why)
 			}
 			d.must(leaveQueue(d))
-			if copies, _ := MigrationTurn(d.s, "sql", g.Migration.GetId()); copies || BackupInterrupted(g, attempt.Number) == "" {
+			if copies, _ := MigrationTurn(d.s, "sql", g.Migration.GetId()); copies || BackupInterrupted(g, attempt.Number).String() == "" {
 				t.Errorf("a %v that has its turn copies (%v) beside the attempt %v, want it to interrupt that first",
 					move, copies, g.Backups.Attempt)
 			}
@@ -78,12 +78,12 @@ func TestDeletedCheckpointDoesNotHoldUpBackupsUntilAMoveEnds(t *testing.T) {
 	d.must(deleteCheckpoints(1))
 	d.must(deleteCheckpoints(3))
 	g := d.s.Groups["sql"]
-	if why := BackupWaits(d.s, g); why != "" || !CheckpointsUnsettled(g) {
+	if why := BackupWaits(d.s, g).String(); why != "" || !CheckpointsUnsettled(g) {
 		t.Errorf("the backup waits with %q, want it to run although the deletion is not written yet", why)
 	}
 	g.Checkpoints.Revision++ // any other change, after which the directory may name the wrong layers
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_ONLINE))
-	if BackupWaits(d.s, g) == "" {
+	if BackupWaits(d.s, g).String() == "" {
 		t.Error("the backup does not wait for another change of the checkpoints")
 	}
 }
@@ -94,7 +94,7 @@ func TestPreparedMigrationReleasesItsVM(t *testing.T) {
 		d.s.Cluster.Migration = &pb.MigrationSettings{Out: 1}
 		d.s.Groups["web"] = &pb.Group{Name: "web", Type: TypeVM, Owner: 2, Migration: &pb.Migration{Id: 99, From: 2, To: 1, Begun: true}}
 		d.s.Tasks["web"] = &pb.Tasks{List: []*pb.Task{{Id: 1000, Operation: opMigration, Machine: "web", Ref: 99}}}
-		if why := TaskWaits(d.s, d.s.Tasks["sql"].List[0]); !strings.Contains(why, "the migration of web") {
+		if why := TaskWaits(d.s, d.s.Tasks["sql"].List[0]).String(); !strings.Contains(why, "the migration of web") {
 			t.Errorf("the queued migration waits with %q, want it to name that of web", why)
 		}
 		if !slices.ContainsFunc(d.ownerActs(true), is[MoveMachine]) || slices.ContainsFunc(d.actsWhileMoving(0), is[CancelMove]) {

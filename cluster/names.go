@@ -16,12 +16,7 @@ const formatNames = 11
 
 // CheckName validates the name of a cluster, a node or a CPU model. These names are used in DNS, certificates
 // and command lines.
-func CheckName(what, name string) error {
-	return CodedCheckName(message.Plain(what), name)
-}
-
-// CodedCheckName is CheckName for texts with codes.
-func CodedCheckName(what message.Text, name string) error {
+func CheckName(what message.Text, name string) error {
 	if name == "" || len(name) > maxName {
 		return catalog.NameLength.Err(what, maxName, name, len(name))
 	}
@@ -35,13 +30,8 @@ func CodedCheckName(what message.Text, name string) error {
 }
 
 // CheckLabel validates the name of a VM, group, volume, rule or similar object.
-func CheckLabel(s *pb.State, what, name string) error {
-	return CodedCheckLabel(s, message.Plain(what), name)
-}
-
-// CodedCheckLabel is CheckLabel for texts with codes.
-func CodedCheckLabel(s *pb.State, what message.Text, name string) error {
-	asBefore, err := CodedCheckName(what, name), resources.CheckLabel(name)
+func CheckLabel(s *pb.State, what message.Text, name string) error {
+	asBefore, err := CheckName(what, name), resources.CheckLabel(name)
 	switch {
 	case FormatOf(s) < formatNames && asBefore != nil && err == nil:
 		return catalog.TwoClauses.Err(asBefore, tooEarly(s, formatNames))
@@ -54,13 +44,8 @@ func CodedCheckLabel(s *pb.State, what message.Text, name string) error {
 }
 
 // CheckNewLabel is CheckLabel for a new object: it also refuses a name that is in have, ignoring case.
-func CheckNewLabel(s *pb.State, what, name string, have iter.Seq[string]) error {
-	return CodedCheckNewLabel(s, message.Plain(what), name, have)
-}
-
-// CodedCheckNewLabel is CheckNewLabel for texts with codes.
-func CodedCheckNewLabel(s *pb.State, what message.Text, name string, have iter.Seq[string]) error {
-	if err := CodedCheckLabel(s, what, name); err != nil {
+func CheckNewLabel(s *pb.State, what message.Text, name string, have iter.Seq[string]) error {
+	if err := CheckLabel(s, what, name); err != nil {
 		return err
 	}
 	for _, other := range slices.Sorted(have) {
@@ -89,7 +74,7 @@ func checkNewResource(s *pb.State, g *pb.Group, name string) error {
 	if len(name) > maxResourceBytes {
 		return catalog.ResourceNameTooLong.Err(maxResourceBytes, name, len(name))
 	}
-	return CodedCheckNewLabel(s, catalog.NounResourceOf.With(g.Name), name, func(yield func(string) bool) {
+	return CheckNewLabel(s, catalog.NounResourceOf.With(g.Name), name, func(yield func(string) bool) {
 		for _, r := range g.Resources {
 			if !yield(r.Name) {
 				return

@@ -241,12 +241,7 @@ func Networks(s *pb.State) []*pb.Network {
 }
 
 // LostPaths describes the lost paths on a network.
-func LostPaths(s *pb.State, subnet string) []string {
-	return message.Strings(CodedLostPaths(s, subnet))
-}
-
-// CodedLostPaths is LostPaths for texts with codes.
-func CodedLostPaths(s *pb.State, subnet string) []message.Text {
+func LostPaths(s *pb.State, subnet string) []message.Text {
 	var out []message.Text
 	lost := lostPaths(s)
 	for _, w := range sortedWays(lost) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 )
 
 // networked returns a database of three nodes. Two are on three networks, and the third is on two.
@@ -118,7 +119,7 @@ func TestLostPathIsOneEventForANodeAndANetwork(t *testing.T) {
 	d.must(report(1, 2))
 	d.must(report(3, 2))
 	if kinds("network-path-lost") != 1 ||
-		!slices.Equal(LostPaths(d.State(), "192.168.100.0/24"), []string{"s2 cannot be reached from s1, s3"}) {
+		!slices.Equal(message.Strings(LostPaths(d.State(), "192.168.100.0/24")), []string{"s2 cannot be reached from s1, s3"}) {
 		t.Fatalf("events = %v, want one network-path-lost for s2", d.State().Events)
 	}
 	d.must(report(1))
@@ -132,7 +133,7 @@ func TestLostPathIsOneEventForANodeAndANetwork(t *testing.T) {
 	// A node that is down is not reported as a network fault.
 	d.must(report(1, 2))
 	d.must(down(2, 1))
-	if lost := LostPaths(d.State(), "192.168.100.0/24"); len(lost) != 0 {
+	if lost := message.Strings(LostPaths(d.State(), "192.168.100.0/24")); len(lost) != 0 {
 		t.Fatalf("LostPaths with the node down = %v, want none", lost)
 	}
 	d.refused(report(2), "epoch")

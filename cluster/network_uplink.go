@@ -180,7 +180,7 @@ func (p *planner) avoidableUplinkFault(g *pb.Group, wish StartWish) message.Text
 		return message.Text{}
 	}
 	best := p.s.Nodes[p.with.placed(g, needOf(g), slices.Clone(p.nodes)).Node]
-	if best == nil || !cmp.Or(CodedDevicesLacking(p.s, g, best), UplinksLacking(p.s, g, best)).IsZero() {
+	if best == nil || !cmp.Or(DevicesLacking(p.s, g, best), UplinksLacking(p.s, g, best)).IsZero() {
 		return message.Text{}
 	}
 	return fault

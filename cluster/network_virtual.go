@@ -34,10 +34,10 @@ func VirtualNetworkNamed(s *pb.State, name string) *pb.VirtualNetwork {
 // CheckName.
 func checkNetworkName(s *pb.State, name string) error {
 	if FormatOf(s) >= formatNames {
-		return CodedCheckLabel(s, catalog.NounVirtualNetwork.With(), name)
+		return CheckLabel(s, catalog.NounVirtualNetwork.With(), name)
 	}
 	for _, word := range strings.Split(name, " ") {
-		if err := CodedCheckName(catalog.NounVirtualNetwork.With(), word); err != nil || len(name) > maxName {
+		if err := CheckName(catalog.NounVirtualNetwork.With(), word); err != nil || len(name) > maxName {
 			return catalog.VirtualNetworkNameInvalid.Err(maxName, name)
 		}
 	}
@@ -207,15 +207,9 @@ func BridgeFor(s *pb.State, node uint64, have *pb.Bridges, network string) strin
 	return cmp.Or(have.GetNetworks()[network], network)
 }
 
-// NetworkAt describes the problem with a network on a node with these bridges, or returns an empty string.
+// NetworkAt describes the problem with a network on a node with these bridges, or returns an empty text.
 // The result there is false if VMs cannot be connected to the network.
-func NetworkAt(s *pb.State, n *pb.Node, have *pb.Bridges, network string) (there bool, why string) {
-	there, codedWhy := CodedNetworkAt(s, n, have, network)
-	return there, codedWhy.String()
-}
-
-// CodedNetworkAt is NetworkAt for texts with codes.
-func CodedNetworkAt(s *pb.State, n *pb.Node, have *pb.Bridges, network string) (there bool, why message.Text) {
+func NetworkAt(s *pb.State, n *pb.Node, have *pb.Bridges, network string) (there bool, why message.Text) {
 	bridge := BridgeFor(s, n.GetId(), have, network)
 	i := slices.IndexFunc(have.GetBridges(), func(b *pb.Bridge) bool { return b.Name == bridge })
 	v := s.VirtualNetworks[network]
@@ -234,21 +228,16 @@ func CodedNetworkAt(s *pb.State, n *pb.Node, have *pb.Bridges, network string) (
 	return true, message.Text{}
 }
 
-// NetworkLacks describes the problem with the networks of a VM on a node, or an empty string.
+// NetworkLacks describes the problem with the networks of a VM on a node, or an empty text.
 // It is also empty if the node has not reported its bridges.
-func NetworkLacks(s *pb.State, g *pb.Group, n *pb.Node) string {
-	return CodedNetworkLacks(s, g, n).String()
-}
-
-// CodedNetworkLacks is NetworkLacks for texts with codes.
-func CodedNetworkLacks(s *pb.State, g *pb.Group, n *pb.Node) message.Text {
+func NetworkLacks(s *pb.State, g *pb.Group, n *pb.Node) message.Text {
 	have := n.GetFacts().GetBridges()
 	if have == nil {
 		return message.Text{}
 	}
 	var lacks []message.Text
 	for _, network := range g.Cards.GetNetworks() {
-		if _, why := CodedNetworkAt(s, n, have, network); !why.IsZero() {
+		if _, why := NetworkAt(s, n, have, network); !why.IsZero() {
 			lacks = append(lacks, why)
 		}
 	}

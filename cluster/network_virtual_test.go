@@ -145,7 +145,8 @@ func TestNetworkOnANode(t *testing.T) {
 		{"br0", has("br0"), true, ""},
 		{"br0", has(), false, "s2 has no bridge br0, and there is no virtual network of that name"},
 	} {
-		there, why := NetworkAt(s, &pb.Node{Id: 2, Name: "s2"}, tc.have, tc.network)
+		there, text := NetworkAt(s, &pb.Node{Id: 2, Name: "s2"}, tc.have, tc.network)
+		why := text.String()
 		if there != tc.there || !strings.Contains(why, tc.why) || (why == "") != (tc.why == "") {
 			t.Errorf("NetworkAt(%s) with %v = %v, %q, want %v, %q", tc.network, tc.have, there, why, tc.there, tc.why)
 		}
@@ -168,16 +169,16 @@ func TestFailoverPrefersNodesWithTheVMsNetwork(t *testing.T) {
 	}
 	g := &pb.Group{Name: "sql", Volume: "v", MemoryMib: 512, Cards: &pb.Cards{Networks: []string{external}}}
 	if p := (placing{s: s}).placed(g, needOf(g), Candidates(s)); p.Node != 3 ||
-		!strings.Contains(p.Explain(), "not 1: the virtual network") || !strings.Contains(p.Explain(), "is down") {
-		t.Errorf("the VM is placed on node %d (%s), want node 3 because the network is down on node 1", p.Node, p.Explain())
+		!strings.Contains(p.Explain().String(), "not 1: the virtual network") || !strings.Contains(p.Explain().String(), "is down") {
+		t.Errorf("the VM is placed on node %d (%s), want node 3 because the network is down on node 1", p.Node, p.Explain().String())
 	}
 	s.Nodes[3].Facts.Bridges = has()
 	if p := (placing{s: s}).placed(g, needOf(g), Candidates(s)); p.Node != 1 {
-		t.Errorf("after node 3 lost its bridge, the VM is placed on node %d (%s), want node 1", p.Node, p.Explain())
+		t.Errorf("after node 3 lost its bridge, the VM is placed on node %d (%s), want node 1", p.Node, p.Explain().String())
 	}
 	s.Nodes[3].Facts.Bridges = nil // a node of an older version reports no bridges, and may have the network
 	if p := (placing{s: s}).placed(g, needOf(g), Candidates(s)); p.Node != 3 {
-		t.Errorf("with the bridges of node 3 unknown, the VM is placed on node %d (%s), want node 3", p.Node, p.Explain())
+		t.Errorf("with the bridges of node 3 unknown, the VM is placed on node %d (%s), want node 3", p.Node, p.Explain().String())
 	}
 }
 
@@ -234,7 +235,7 @@ func TestVirtualNetworkHasVLANs(t *testing.T) {
 		t.Errorf("newest event = %q, want it to report the change from VLAN 42 to VLAN 42 with trunk 10-11", last.Text)
 	}
 	unfiltered := &pb.Bridges{Bridges: []*pb.Bridge{{Name: "br0", Up: true, NoVlanFiltering: true}}}
-	if there, why := NetworkAt(d.State(), d.State().Nodes[1], unfiltered, "DMZ"); there || !strings.Contains(why, "vlan_filtering 1") {
+	if there, why := NetworkAt(d.State(), d.State().Nodes[1], unfiltered, "DMZ"); there || !strings.Contains(why.String(), "vlan_filtering 1") {
 		t.Errorf("NetworkAt on a bridge without VLAN filtering = %v, %q, want false and a remedy with \"vlan_filtering 1\"", there, why)
 	}
 	d.must(with(vnet("DMZ", "", nil), proto.Uint32(0), &pb.VlanList{}))

@@ -21,7 +21,7 @@ func (d *Database) nodeAdd(c *pb.Command, k *pb.NodeAdd) *pb.Result {
 	if n == nil {
 		return refuse(pb.Code_CODE_INVALID, catalog.NodeCommandEmpty.With())
 	}
-	if err := CodedCheckName(catalog.NounNode.With(), n.Name); err != nil {
+	if err := CheckName(catalog.NounNode.With(), n.Name); err != nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	for _, have := range d.s.Nodes {
@@ -162,7 +162,7 @@ func (d *Database) nodeSet(c *pb.Command, k *pb.NodeSet) *pb.Result {
 		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NodeUnknown.With(k.Node))
 	}
 	if k.Site != "" {
-		if err := CodedCheckLabel(d.s, catalog.NounSite.With(), k.Site); err != nil {
+		if err := CheckLabel(d.s, catalog.NounSite.With(), k.Site); err != nil {
 			return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 		}
 	}

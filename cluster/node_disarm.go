@@ -98,13 +98,8 @@ func (d *Database) nodeHeld(c *pb.Command, k *pb.NodeHeld) *pb.Result {
 // the cluster is disarmed.
 func (d *Database) allowStart(g *pb.Group) { g.Asked = disarmed(d.s).GetId() }
 
-// StartHeld returns why a VM cannot start on its owner now, or an empty string.
-func StartHeld(s *pb.State, g *pb.Group) string {
-	return CodedStartHeld(s, g).String()
-}
-
-// CodedStartHeld is StartHeld for texts with codes.
-func CodedStartHeld(s *pb.State, g *pb.Group) message.Text {
+// StartHeld returns why a VM cannot start on its owner now, or an empty text.
+func StartHeld(s *pb.State, g *pb.Group) message.Text {
 	switch n := s.Nodes[g.Owner]; {
 	case g.Type == TypeCluster:
 		return message.Text{}

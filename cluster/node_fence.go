@@ -50,7 +50,7 @@ func DoesNotAnswer(f *pb.Fence) bool {
 func describeProofs(f *pb.Fence) message.Text {
 	var parts []message.Text
 	for _, p := range f.Proofs {
-		text := CodedDescribeProof(p.Kind, p.Disk)
+		text := DescribeProof(p.Kind, p.Disk)
 		if p.Kind != pb.ProofKind_PROOF_KIND_SAID_STOPPED {
 			text = message.Concat(text, catalog.AfterMilliseconds.With(max(p.AtMs-f.SinceMs, 0)))
 		}
@@ -60,12 +60,7 @@ func describeProofs(f *pb.Fence) message.Text {
 }
 
 // DescribeProof returns a proof in words. disk is the disk from which the key was removed.
-func DescribeProof(kind pb.ProofKind, disk string) string {
-	return CodedDescribeProof(kind, disk).String()
-}
-
-// CodedDescribeProof is DescribeProof for texts with codes.
-func CodedDescribeProof(kind pb.ProofKind, disk string) message.Text {
+func DescribeProof(kind pb.ProofKind, disk string) message.Text {
 	switch kind {
 	case pb.ProofKind_PROOF_KIND_SAID_STOPPED:
 		return catalog.ProofStopped.With()

@@ -129,13 +129,7 @@ func takeoverPending(s *pb.State, h *Holdings, n *pb.Node, wallMS int64) bool {
 
 // Quarantine returns the end of a node's quarantine, in ms since 1970, and its reason. The time is 0 if the
 // node is not quarantined.
-func Quarantine(n *pb.Node) (untilMS int64, why string) {
-	untilMS, codedWhy := CodedQuarantine(n)
-	return untilMS, codedWhy.String()
-}
-
-// CodedQuarantine is Quarantine for texts with codes.
-func CodedQuarantine(n *pb.Node) (untilMS int64, why message.Text) {
+func Quarantine(n *pb.Node) (untilMS int64, why message.Text) {
 	if !quarantined(n) {
 		return 0, message.Text{}
 	}

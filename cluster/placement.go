@@ -59,7 +59,7 @@ func (c *Controller) reassignGroups(in Input) []*pb.Command {
 				candidates[i].Give(needOf(g))
 			}
 		}
-		reasonText := catalog.TwoClauses.With(reason, p.CodedChosen(nodeNamed(in.State, g.Owner)))
+		reasonText := catalog.TwoClauses.With(reason, p.Chosen(nodeNamed(in.State, g.Owner)))
 		out = append(out, &pb.Command{Kind: &pb.Command_GroupAssign{GroupAssign: &pb.GroupAssign{
 			Name: g.Name, Epoch: g.Epoch, To: p.Node, Reason: reasonText.String(), CodedReason: messagepb.Of(reasonText),
 		}}})
@@ -119,7 +119,7 @@ func (p placing) excludeWithoutDevices(g *pb.Group, set []resources.Candidate) {
 	for i := range set {
 		if set[i].Unfit == "" {
 			n := p.s.Nodes[set[i].ID]
-			set[i].SetUnfit(cmp.Or(CodedDevicesLacking(p.s, g, n), evidence.Lacking(g, n)))
+			set[i].SetUnfit(cmp.Or(DevicesLacking(p.s, g, n), evidence.Lacking(g, n)))
 		}
 	}
 }

@@ -27,7 +27,7 @@ func (d *Database) affinitySet(c *pb.Command, k *pb.AffinitySet) *pb.Result {
 		return refuse(pb.Code_CODE_INVALID, catalog.RuleCommandEmpty.With())
 	}
 	if d.s.Affinities[a.Name] == nil {
-		if err := CodedCheckNewLabel(d.s, catalog.NounRule.With(), a.Name, maps.Keys(d.s.Affinities)); err != nil {
+		if err := CheckNewLabel(d.s, catalog.NounRule.With(), a.Name, maps.Keys(d.s.Affinities)); err != nil {
 			return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 		}
 	}
@@ -61,7 +61,7 @@ func (d *Database) affinitySet(c *pb.Command, k *pb.AffinitySet) *pb.Result {
 		d.s.Affinities = map[string]*pb.Affinity{}
 	}
 	d.s.Affinities[a.Name] = a
-	d.event(c, a.Name, catalog.RuleSet.With(a.Name, CodedDescribeAffinity(a)))
+	d.event(c, a.Name, catalog.RuleSet.With(a.Name, DescribeAffinity(a)))
 	return ok()
 }
 
@@ -101,12 +101,7 @@ func (d *Database) forgetAffinities(name string) {
 }
 
 // DescribeAffinity returns the meaning of a rule in words.
-func DescribeAffinity(a *pb.Affinity) string {
-	return CodedDescribeAffinity(a).String()
-}
-
-// CodedDescribeAffinity is DescribeAffinity for texts with codes.
-func CodedDescribeAffinity(a *pb.Affinity) message.Text {
+func DescribeAffinity(a *pb.Affinity) message.Text {
 	switch {
 	case together(a):
 		return catalog.MustRunTogether.With(message.ListOf(a.Groups, ", "))

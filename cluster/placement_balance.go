@@ -214,7 +214,7 @@ func (d *Database) nodeClassify(c *pb.Command, k *pb.NodeClassify) *pb.Result {
 		return refuse(pb.Code_CODE_INVALID, catalog.TooManyClasses.With(maxClasses, len(k.Classes)))
 	}
 	for _, class := range k.Classes {
-		if err := CodedCheckLabel(d.s, catalog.NounClass.With(), class); err != nil {
+		if err := CheckLabel(d.s, catalog.NounClass.With(), class); err != nil {
 			return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 		}
 	}

@@ -183,7 +183,7 @@ func (p *planned) left(lost []uint64) []Loss {
 		}
 		why := catalog.BecauseDisarmed.With()
 		if disarmed(p.d.s) == nil {
-			why = (placing{s: p.d.s, wallMS: p.in.WallMS}).placed(g, needNow(g), candidatesOf(p.d.s, p.d.holdings)).CodedExplain()
+			why = (placing{s: p.d.s, wallMS: p.in.WallMS}).placed(g, needNow(g), candidatesOf(p.d.s, p.d.holdings)).Explain()
 		}
 		out = append(out, Loss{Group: g.Name, From: g.Owner, Why: why.String(), CodedWhy: why, Starts: g.Desire == pb.Desire_DESIRE_STARTED})
 	}

@@ -200,13 +200,8 @@ func notPossible(g *pb.Group, node uint64) message.Text {
 }
 
 // Barred returns why a group must not run on a node, by its policy and its rules, or an empty
-// string.
-func Barred(s *pb.State, g *pb.Group, node uint64) string {
-	return CodedBarred(s, g, node).String()
-}
-
-// CodedBarred is Barred for texts with codes.
-func CodedBarred(s *pb.State, g *pb.Group, node uint64) message.Text {
+// text.
+func Barred(s *pb.State, g *pb.Group, node uint64) message.Text {
 	return placing{s: s}.bars(g, node)
 }
 

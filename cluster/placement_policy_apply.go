@@ -137,7 +137,7 @@ func (d *Database) checkPolicy(p *pb.GroupPolicy) error {
 func (d *Database) refuseBarred(g *pb.Group, node uint64) *pb.Result {
 	why := notPossible(g, node)
 	if !isStopped(g) {
-		why = CodedBarred(d.s, g, node)
+		why = Barred(d.s, g, node)
 	}
 	if why.IsZero() || g.Type == TypeCluster {
 		return nil

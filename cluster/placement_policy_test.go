@@ -6,6 +6,7 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 )
 
 func TestParseAndFormatPolicies(t *testing.T) {
@@ -79,7 +80,7 @@ wait 60s`, "\n") {
 	s := p.State()
 	says := func(name string, now time.Time, want ...string) {
 		t.Helper()
-		got := strings.Join(Notes(s, s.Groups[name], now), "\n")
+		got := strings.Join(message.Strings(Notes(s, s.Groups[name], now)), "\n")
 		for _, w := range want {
 			if !strings.Contains(got, w) {
 				t.Errorf("the notes of %s do not contain %q:\n%s", name, w, got)
@@ -89,18 +90,18 @@ wait 60s`, "\n") {
 	says("a", p.now, "once within 1h0m0s, and the limit is 2", "will go back to s2 between 22 and 6 o'clock UTC",
 		"rule ab: a, b should run on different nodes")
 	says("a", p.now.Add(time.Hour), "will go back to s2 when that node has been up for a minute")
-	if got := Broken(s, s.Affinities["pair"]); got != "b on s1, a on s3" {
+	if got := Broken(s, s.Affinities["pair"]).String(); got != "b on s1, a on s3" {
 		t.Errorf("Broken(pair) = %q, want b on s1, a on s3", got)
 	}
-	if got := Broken(s, s.Affinities["ab"]); got != "" {
+	if got := Broken(s, s.Affinities["ab"]).String(); got != "" {
 		t.Errorf("Broken(ab) = %q, want empty", got)
 	}
 	p.line("migrate a s1")
 	p.pass(5 * time.Second)
-	if got := Broken(s, s.Affinities["ab"]); got != "a, b on s1" {
+	if got := Broken(s, s.Affinities["ab"]).String(); got != "a, b on s1" {
 		t.Errorf("Broken(ab) = %q, want a, b on s1", got)
 	}
-	if got := Broken(s, s.Affinities["pair"]); got != "" {
+	if got := Broken(s, s.Affinities["pair"]).String(); got != "" {
 		t.Errorf("Broken(pair) = %q, want empty", got)
 	}
 	s.Groups["a"].Failovers = append(s.Groups["a"].Failovers, &pb.Failover{AtMs: p.now.UnixMilli(), From: 3})

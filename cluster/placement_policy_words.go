@@ -84,14 +84,9 @@ func RulesOf(s *pb.State, group string) []string {
 	return out
 }
 
-// Broken returns how a rule is violated now, or an empty string. A rule that is not strict may be
+// Broken returns how a rule is violated now, or an empty text. A rule that is not strict may be
 // violated at any time, if there is no other capacity.
-func Broken(s *pb.State, a *pb.Affinity) string {
-	return CodedBroken(s, a).String()
-}
-
-// CodedBroken is Broken for texts with codes.
-func CodedBroken(s *pb.State, a *pb.Affinity) message.Text {
+func Broken(s *pb.State, a *pb.Affinity) message.Text {
 	at := map[uint64][]string{}
 	for _, name := range a.Groups {
 		if g := s.Groups[name]; g != nil && !isStopped(g) && s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP {
@@ -118,14 +113,9 @@ func CodedBroken(s *pb.State, a *pb.Affinity) message.Text {
 }
 
 // Notes describes the constraints, other than placement, that affect where a group runs.
-func Notes(s *pb.State, g *pb.Group, now time.Time) []string {
-	return message.Strings(CodedNotes(s, g, now))
-}
-
-// CodedNotes is Notes for texts with codes.
-func CodedNotes(s *pb.State, g *pb.Group, now time.Time) []message.Text {
+func Notes(s *pb.State, g *pb.Group, now time.Time) []message.Text {
 	var out []message.Text
-	if why := CodedStartHeld(s, g); !why.IsZero() && g.Desire == pb.Desire_DESIRE_STARTED &&
+	if why := StartHeld(s, g); !why.IsZero() && g.Desire == pb.Desire_DESIRE_STARTED &&
 		g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE {
 		out = append(out, catalog.CannotStartOnNodeNow.With(nodeNamed(s, g.Owner), why))
 	}
@@ -135,9 +125,9 @@ func CodedNotes(s *pb.State, g *pb.Group, now time.Time) []message.Text {
 	times, period, limited := FailoverLimit(s, g)
 	switch used := Failovers(s, g, now.UnixMilli()); {
 	case limited && used >= times:
-		out = append(out, catalog.FailoverLimitReached.With(resources.CodedOften(used), period))
+		out = append(out, catalog.FailoverLimitReached.With(resources.Often(used), period))
 	case limited && used > 0:
-		out = append(out, catalog.FailoversCounted.With(resources.CodedOften(used), period, times))
+		out = append(out, catalog.FailoversCounted.With(resources.Often(used), period, times))
 	}
 	if failsBack(g) {
 		when := catalog.FailbackWhenReady.With()
@@ -156,7 +146,7 @@ func CodedNotes(s *pb.State, g *pb.Group, now time.Time) []message.Text {
 		out = append(out, catalog.WillFollowOthers.With(nodeNamed(s, seat), rule))
 	}
 	for _, r := range relationsOf(s, g.Name) {
-		out = append(out, catalog.RuleSays.With(r.rule.Name, CodedDescribeAffinity(r.rule)))
+		out = append(out, catalog.RuleSays.With(r.rule.Name, DescribeAffinity(r.rule)))
 	}
 	return append(out, processorNotes(s, g)...)
 }

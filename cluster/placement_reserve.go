@@ -86,7 +86,7 @@ func (d *Database) roomReport(c *pb.Command, k *pb.RoomReport) *pb.Result {
 	}
 	for _, x := range k.Shortages {
 		if !had[nodeNames(d.s, x.Lost).String()] {
-			d.eventAt(c, d.warningUnlessPlanned(anyInMaintenance(d.s)), d.s.Cluster.Name, catalog.RoomShort.With(CodedDescribeShortage(d.s, x)))
+			d.eventAt(c, d.warningUnlessPlanned(anyInMaintenance(d.s)), d.s.Cluster.Name, catalog.RoomShort.With(DescribeShortage(d.s, x)))
 		}
 	}
 	if len(k.Shortages) == 0 && len(had) > 0 {
@@ -113,12 +113,7 @@ func nodeNames(s *pb.State, ids []uint64) message.Text {
 }
 
 // DescribeShortage describes which groups could not start after the node failure of a shortage.
-func DescribeShortage(s *pb.State, x *pb.Shortage) string {
-	return CodedDescribeShortage(s, x).String()
-}
-
-// CodedDescribeShortage is DescribeShortage for texts with codes.
-func CodedDescribeShortage(s *pb.State, x *pb.Shortage) message.Text {
+func DescribeShortage(s *pb.State, x *pb.Shortage) message.Text {
 	names := catalog.VMName.With(message.ListOf(x.Groups, ", "))
 	if more := int(x.Count) - len(x.Groups); more > 0 {
 		names = message.Concat(names, catalog.AndMore.With(more))
@@ -136,7 +131,7 @@ func (d *Database) refuseRoom(g *pb.Group) *pb.Result {
 		return nil
 	}
 	if short := Shortages(d.s, d.holdings, g, 0); len(short) > 0 {
-		return refuse(pb.Code_CODE_REFUSED, catalog.StartUsesReserve.With(g.Name, reserveWords(d.s), CodedDescribeShortage(d.s, short[0])))
+		return refuse(pb.Code_CODE_REFUSED, catalog.StartUsesReserve.With(g.Name, reserveWords(d.s), DescribeShortage(d.s, short[0])))
 	}
 	return nil
 }

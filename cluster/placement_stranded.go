@@ -58,7 +58,7 @@ func (p placing) stranded(groups []*pb.Group, nodes []resources.Candidate) (out 
 		}
 		loss := Loss{Group: g.Name, From: g.Owner}
 		if len(out) < maxExplained {
-			loss.CodedWhy = resources.Place(need, set).CodedExplain()
+			loss.CodedWhy = resources.Place(need, set).Explain()
 			loss.Why = loss.CodedWhy.String()
 		}
 		out = append(out, loss)

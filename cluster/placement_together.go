@@ -149,7 +149,7 @@ func (p placing) cannotFollow(g *pb.Group, node uint64) message.Text {
 		return message.Text{}
 	}
 	n := p.s.Nodes[node]
-	return cmp.Or(message.Plain(cannotRun(g, n, FormatOf(p.s))), CodedDevicesLacking(p.s, g, n), UplinkLostByMove(p.s, g, n))
+	return cmp.Or(message.Plain(cannotRun(g, n, FormatOf(p.s))), DevicesLacking(p.s, g, n), UplinkLostByMove(p.s, g, n))
 }
 
 // addFollowers reserves capacity on a node for the groups that would follow a group there.

@@ -21,7 +21,7 @@ func (d *Database) refuseRule(a *pb.Affinity) *pb.Result {
 		case together(a) && together(b):
 			return refuse(pb.Code_CODE_REFUSED, catalog.AlreadyInTogetherRule.With(both[0], name))
 		case together(a) != together(b) && len(both) > 1:
-			return refuse(pb.Code_CODE_REFUSED, catalog.RulesContradict.With(a.Name, name, CodedDescribeAffinity(b)))
+			return refuse(pb.Code_CODE_REFUSED, catalog.RulesContradict.With(a.Name, name, DescribeAffinity(b)))
 		}
 	}
 	if !together(a) {
@@ -30,7 +30,7 @@ func (d *Database) refuseRule(a *pb.Affinity) *pb.Result {
 	if !d.commonOwner(a, "", nil) {
 		return refuse(pb.Code_CODE_REFUSED, catalog.RuleUnsatisfiable.With(a.Name, message.ListOf(a.Groups, ", ")))
 	}
-	if where := CodedBroken(d.s, a); !where.IsZero() {
+	if where := Broken(d.s, a); !where.IsZero() {
 		return refuse(pb.Code_CODE_REFUSED, catalog.RunOnDifferentNodes.With(where))
 	}
 	return nil

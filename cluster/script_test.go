@@ -195,7 +195,7 @@ func (p *play) prints(word []string) bool {
 	case "plan":
 		p.plan(word[1:])
 	case "explain":
-		p.says("%s", ExplainGroup(p.State(), p.State().Groups[word[1]], p.now).Explain())
+		p.says("%s", ExplainGroup(p.State(), p.State().Groups[word[1]], p.now).Explain().String())
 	default:
 		return false
 	}
@@ -936,7 +936,7 @@ func (p *play) show() {
 		if _, off := p.off[g.Owner]; off {
 			state = "lost with its node"
 		}
-		if why := StartHeld(s, g); why != "" && g.Desire == pb.Desire_DESIRE_STARTED && p.running[name] == 0 {
+		if why := StartHeld(s, g).String(); why != "" && g.Desire == pb.Desire_DESIRE_STARTED && p.running[name] == 0 {
 			state += " (" + why + ")"
 		}
 		fmt.Fprintf(&p.log, "        %s on %s: %s%s\n", name, p.nodeName(g.Owner), state, used)

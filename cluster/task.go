@@ -222,20 +222,12 @@ func TaskByID(s *pb.State, id uint64) *pb.Task {
 }
 
 // TaskTitle names a task, as in "the migration of web to s2".
-func TaskTitle(t *pb.Task) string { return CodedTaskTitle(t).String() }
-
-// CodedTaskTitle is TaskTitle for texts with codes.
-func CodedTaskTitle(t *pb.Task) message.Text {
+func TaskTitle(t *pb.Task) message.Text {
 	return activity{machine: t.Machine, detail: t.CodedDetail.Text(t.Detail), task: t}.title()
 }
 
-// TaskWaits returns why no node works on an open task yet, or an empty string if one does.
-func TaskWaits(s *pb.State, t *pb.Task) string {
-	return CodedTaskWaits(s, t).String()
-}
-
-// CodedTaskWaits is TaskWaits for texts with codes.
-func CodedTaskWaits(s *pb.State, t *pb.Task) message.Text {
+// TaskWaits returns why no node works on an open task yet, or an empty text if one does.
+func TaskWaits(s *pb.State, t *pb.Task) message.Text {
 	if claim, held := blockingClaim(s, t.Machine, t.Operation); held && operations[t.Operation].waitsForClaims && !claim.queued {
 		return claim.describe()
 	}
@@ -248,7 +240,7 @@ func CodedTaskWaits(s *pb.State, t *pb.Task) message.Text {
 	if i < 0 || !all[i].idle && !all[i].queued {
 		return message.Text{}
 	}
-	why := CodedWaitsFor(s, t.Machine, t.Operation, t.Id)
+	why := WaitsFor(s, t.Machine, t.Operation, t.Id)
 	switch g := s.Groups[t.Machine]; {
 	case all[i].yields:
 		why = cmp.Or(queuedBehind(s, g, t.Operation), why)
@@ -256,9 +248,9 @@ func CodedTaskWaits(s *pb.State, t *pb.Task) message.Text {
 	case t.Operation == opStart && g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED:
 		why = catalog.RetriedAfterFailure.With(withReason(g.Status.CodedDetail.Text(g.Status.Detail)))
 	case t.Operation == opStart:
-		why = CodedStartHeld(s, g)
+		why = StartHeld(s, g)
 	case t.Operation == opBackup, t.Operation == opReplication:
-		why = cmp.Or(CodedBackupWaits(s, g), CodedBackupWaitsForPeer(s, g, BackupJobOf(g, t.Ref)),
+		why = cmp.Or(BackupWaits(s, g), BackupWaitsForPeer(s, g, BackupJobOf(g, t.Ref)),
 			BackupJobOf(g, t.Ref).GetCodedReason().Text(BackupJobOf(g, t.Ref).GetReason()))
 	case t.Operation == opMerge && g.Checkpoints.PostponedMs != 0:
 		why = catalog.MergePostponed.With(mergePostponed)

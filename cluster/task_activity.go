@@ -250,13 +250,8 @@ func heldUp(s *pb.State, g *pb.Group, op pb.Operation) bool {
 	return claimed || CaptureOpen(g)
 }
 
-// WaitsFor describes the operation for which an operation on a VM waits, or returns an empty string.
-func WaitsFor(s *pb.State, name string, op pb.Operation, own uint64) string {
-	return CodedWaitsFor(s, name, op, own).String()
-}
-
-// CodedWaitsFor is WaitsFor for texts with codes.
-func CodedWaitsFor(s *pb.State, name string, op pb.Operation, own uint64) message.Text {
+// WaitsFor describes the operation for which an operation on a VM waits, or returns an empty text.
+func WaitsFor(s *pb.State, name string, op pb.Operation, own uint64) message.Text {
 	if a, is := findConflict(s, name, op, own, notBeside); is {
 		return a.describe()
 	}

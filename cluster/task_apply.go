@@ -51,10 +51,10 @@ func (d *Database) taskCancel(c *pb.Command, k *pb.TaskCancel) *pb.Result {
 	case t == nil:
 		return refuse(pb.Code_CODE_NOT_FOUND, catalog.NoSuchTask.With(k.Id))
 	case t.Outcome != pb.TaskOutcome_TASK_OUTCOME_NONE:
-		return refuse(pb.Code_CODE_REFUSED, catalog.TaskAlreadyEnded.With(CodedTaskTitle(t), t.Id))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskAlreadyEnded.With(TaskTitle(t), t.Id))
 	case t.Committed:
 		lasted := (time.Duration(max(c.AtMs-t.CommittedMs, 0)) * time.Millisecond).Round(time.Second)
-		return refuse(pb.Code_CODE_REFUSED, catalog.TaskInLastStep.With(CodedTaskTitle(t), lasted, lastStepRemedy(d.nodeName(t.Node))))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskInLastStep.With(TaskTitle(t), lasted, lastStepRemedy(d.nodeName(t.Node))))
 	}
 	why := catalog.CancelledByUser.With(canceller(c))
 	if operations[t.Operation].kind == byOwner {
@@ -63,7 +63,7 @@ func (d *Database) taskCancel(c *pb.Command, k *pb.TaskCancel) *pb.Result {
 		}
 	}
 	if t.CancelledBy == "" {
-		d.event(c, t.Machine, catalog.TaskCancelled.With(CodedTaskTitle(t)))
+		d.event(c, t.Machine, catalog.TaskCancelled.With(TaskTitle(t)))
 	}
 	if t.Operation != opMerge { // a merge is only postponed, and keeps its task
 		t.CancelledBy = canceller(c).String()
@@ -80,7 +80,7 @@ func (d *Database) taskCancel(c *pb.Command, k *pb.TaskCancel) *pb.Result {
 // cancelOperation cancels an operation that is recorded in a group's own fields.
 func (d *Database) cancelOperation(c *pb.Command, g *pb.Group, t *pb.Task, why message.Text) *pb.Result {
 	tooLate := func(because message.Text) *pb.Result {
-		return refuse(pb.Code_CODE_REFUSED, catalog.TaskNotCancellable.With(CodedTaskTitle(t), because))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskNotCancellable.With(TaskTitle(t), because))
 	}
 	switch t.Operation {
 	case opStart:

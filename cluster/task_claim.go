@@ -40,13 +40,7 @@ func claimByID(s *pb.State, id uint64) *pb.Task {
 }
 
 // ClaimStatus reports whether a claim is granted. If its holder must stop, over says why.
-func ClaimStatus(s *pb.State, id uint64) (granted bool, over string) {
-	granted, codedOver := CodedClaimStatus(s, id)
-	return granted, codedOver.String()
-}
-
-// CodedClaimStatus is ClaimStatus for texts with codes.
-func CodedClaimStatus(s *pb.State, id uint64) (granted bool, over message.Text) {
+func ClaimStatus(s *pb.State, id uint64) (granted bool, over message.Text) {
 	if t := claimByID(s, id); t != nil && t.CancelledBy == "" {
 		return !t.Waiting, message.Text{}
 	}
@@ -59,9 +53,9 @@ func refuseLostClaim(s *pb.State, id uint64) *pb.Result {
 	case t == nil:
 		return refuse(pb.Code_CODE_REFUSED, catalog.TaskIDEnded.With(id))
 	case t.CancelledBy != "":
-		return refuse(pb.Code_CODE_REFUSED, catalog.TaskCancelledBy.With(CodedTaskTitle(t), t.CancelledBy))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskCancelledBy.With(TaskTitle(t), t.CancelledBy))
 	default:
-		return refuse(pb.Code_CODE_REFUSED, catalog.TaskHasEnded.With(CodedTaskTitle(t), withReason(t.CodedReason.Text(t.Reason))))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskHasEnded.With(TaskTitle(t), withReason(t.CodedReason.Text(t.Reason))))
 	}
 }
 
@@ -128,9 +122,9 @@ func (d *Database) taskCommit(c *pb.Command, k *pb.TaskCommit) *pb.Result {
 	case t == nil || t.CancelledBy != "":
 		return refuseLostClaim(d.s, k.Id)
 	case t.Waiting:
-		return refuse(pb.Code_CODE_REFUSED, catalog.TaskNotBegun.With(CodedTaskTitle(t)))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskNotBegun.With(TaskTitle(t)))
 	case !d.up(t.Node):
-		return refuse(pb.Code_CODE_REFUSED, catalog.TaskNodeDown.With(d.nodeName(t.Node), CodedTaskTitle(t)))
+		return refuse(pb.Code_CODE_REFUSED, catalog.TaskNodeDown.With(d.nodeName(t.Node), TaskTitle(t)))
 	}
 	t.Committed, t.CommittedMs = true, cmp.Or(t.CommittedMs, c.AtMs)
 	return ok()
@@ -172,7 +166,7 @@ func (d *Database) followClaims(c *pb.Command) {
 			d.endClaim(c, t, taskFailed, catalog.TaskNodeLost.With(d.nodeName(t.Node)))
 			switch {
 			case !estatestate.Repeats(d.s, t):
-				d.event(c, t.Machine, catalog.TaskFailed.With(CodedTaskTitle(t), t.CodedReason.Text(t.Reason)))
+				d.event(c, t.Machine, catalog.TaskFailed.With(TaskTitle(t), t.CodedReason.Text(t.Reason)))
 			case t.Operation == opEstateImport:
 				source := d.s.EstateImport.Source
 				d.event(c, source, catalog.EstateImportMoves.With(d.nodeName(t.Node), source))

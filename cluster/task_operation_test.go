@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 )
 
 // allOperations returns the operations on a VM.
@@ -30,7 +31,7 @@ func TestTasksAsideNeitherWaitNorBlock(t *testing.T) {
 			d, _ := during(t, op, players[op].running)
 			d.must(claimOf(aside, "sql"))
 			task := d.taskOf(aside)
-			if why := TaskWaits(d.s, task); task.Waiting || why != "" {
+			if why := TaskWaits(d.s, task).String(); task.Waiting || why != "" {
 				t.Errorf("%v waits during %v, because %q", aside, op, why)
 			}
 			d.must(cancelTask(task.Id, true))
@@ -41,7 +42,7 @@ func TestTasksAsideNeitherWaitNorBlock(t *testing.T) {
 		d := withTarget(t)
 		d.must(claimOf(aside, "sql"))
 		for _, op := range allOperations() {
-			if why := WaitsFor(d.s, "sql", op, 0); why != "" {
+			if why := WaitsFor(d.s, "sql", op, 0).String(); why != "" {
 				t.Errorf("%v is held up, because %s", op, why)
 			}
 		}
@@ -188,7 +189,7 @@ var players = map[pb.Operation]player{
 	},
 	opStorageCleanup: {running: true, off: true, ask: asks(storageStart("Volume2")), begin: func(d *db) {
 		d.must(storageBegin(d.s.NextMigration))
-		d.must(StorageFailed("sql", d.s.NextMigration, "it failed"))
+		d.must(StorageFailed("sql", d.s.NextMigration, message.Plain("it failed")))
 	}},
 	opCheckpoint: {
 		running: true, off: true, ask: asks(createCheckpoint("", false)), begin: func(d *db) { d.must(beginWork()) }, begins: is[TendCheckpoints],
@@ -358,7 +359,7 @@ func checkOrder(t *testing.T, d *db, first, second pb.Operation, runs bool) {
 	case opMerge:
 		interrupted = MergeYields(d.s, g, runs)
 	case opAttach:
-		interrupted = InterruptsAttachment(d.s, "sql") != ""
+		interrupted = InterruptsAttachment(d.s, "sql").String() != ""
 	case opSave:
 		interrupted = g.Saving == nil
 	case opRestart, opReset, opPause, opResume:

@@ -59,7 +59,7 @@ func (d *Database) accountAdd(c *pb.Command, k *pb.AccountAdd) *pb.Result {
 	if !k.ByRoot && !hasLocalAdministrator(d.s, "") {
 		return refuseFirstAdministrator()
 	}
-	if err := CodedCheckLabel(d.s, catalog.NounUser.With(), a.Name); err != nil {
+	if err := CheckLabel(d.s, catalog.NounUser.With(), a.Name); err != nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if other := AccountNamed(d.s, a.Name); other != nil {
@@ -77,7 +77,7 @@ func (d *Database) accountAdd(c *pb.Command, k *pb.AccountAdd) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, catalog.TooManyUsers.With(maxAccounts))
 	}
 	d.storeAccount(c, a)
-	d.event(c, a.Name, catalog.UserAdded.With(a.Name, CodedGrantsText(a.Grants)))
+	d.event(c, a.Name, catalog.UserAdded.With(a.Name, GrantsText(a.Grants)))
 	return ok()
 }
 
@@ -162,8 +162,8 @@ func changedAccount(old *pb.Account, k *pb.AccountSet) (a *pb.Account, changes [
 	if k.OnlyTheseGrants {
 		a.Grants = nil
 	}
-	if a.Grants = withGrants(a.Grants, k.Grants); GrantsText(a.Grants) != GrantsText(old.Grants) {
-		changes = append(changes, catalog.ChangeOfRole.With(CodedGrantsText(a.Grants)))
+	if a.Grants = withGrants(a.Grants, k.Grants); GrantsText(a.Grants).String() != GrantsText(old.Grants).String() {
+		changes = append(changes, catalog.ChangeOfRole.With(GrantsText(a.Grants)))
 	}
 	if k.PasswordHash != "" {
 		a.PasswordHash, changes = k.PasswordHash, append(changes, catalog.ChangeOfPassword.With())

@@ -47,12 +47,12 @@ func TestCertificatesOfAnAccountAreLimited(t *testing.T) {
 	}
 	d.must(user("anna", "renewed", pb.UserRole_USER_ROLE_ADMIN, "5"))
 	for certificate, want := range map[string]string{"0": "none", "1": "none", "2": `operator for the tag "web"`} {
-		if grants, err := GrantsOfUser(d.State(), "anna", []byte(certificate)); GrantsText(grants) != want {
-			t.Errorf("the roles of certificate %s = %s, %v, want %s", certificate, GrantsText(grants), err, want)
+		if grants, err := GrantsOfUser(d.State(), "anna", []byte(certificate)); GrantsText(grants).String() != want {
+			t.Errorf("the roles of certificate %s = %s, %v, want %s", certificate, GrantsText(grants).String(), err, want)
 		}
 	}
-	if grants, err := GrantsOfUser(d.State(), "anna", []byte("renewed")); GrantsText(grants) != `operator for the tag "web"` {
-		t.Errorf("the roles of a renewed certificate = %s, %v, want those of the account", GrantsText(grants), err)
+	if grants, err := GrantsOfUser(d.State(), "anna", []byte("renewed")); GrantsText(grants).String() != `operator for the tag "web"` {
+		t.Errorf("the roles of a renewed certificate = %s, %v, want those of the account", GrantsText(grants).String(), err)
 	}
 }
 

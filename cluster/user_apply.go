@@ -18,7 +18,7 @@ func (d *Database) administratorAdd(c *pb.Command, k *pb.AdministratorAdd) *pb.R
 	if a == nil || len(a.Certificate) == 0 {
 		return refuse(pb.Code_CODE_INVALID, catalog.UserWithoutCertificate.With())
 	}
-	if err := CodedCheckLabel(d.s, catalog.NounUser.With(), a.User); err != nil && d.s.Accounts[a.User] == nil {
+	if err := CheckLabel(d.s, catalog.NounUser.With(), a.User); err != nil && d.s.Accounts[a.User] == nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if certificateOf(t, a.Certificate) != nil {
@@ -91,7 +91,7 @@ func (d *Database) checkUserRole(c *pb.Command, a *pb.Administrator) *pb.Result 
 	for _, b := range d.trust().Administrators {
 		same := b.Role == a.Role && grantsInclude(a.Grants, b.Grants) && grantsInclude(b.Grants, a.Grants)
 		if b.User == a.User && !same && b.RevokedMs == 0 && b.UntilMs >= c.AtMs {
-			return refuse(pb.Code_CODE_REFUSED, catalog.UserHasOtherRole.With(a.User, CodedGrantsText(CertificateGrants(b))))
+			return refuse(pb.Code_CODE_REFUSED, catalog.UserHasOtherRole.With(a.User, GrantsText(CertificateGrants(b))))
 		}
 	}
 	return nil

@@ -43,7 +43,7 @@ func (d *Database) userDirectorySet(c *pb.Command, k *pb.UserDirectorySet) *pb.R
 		d.event(c, directory.Name, catalog.DirectorySet.With(directory.Name))
 		return ok()
 	}
-	if err := CodedCheckNewLabel(d.s, catalog.NounDirectory.With(), directory.Name, maps.Keys(d.s.UserDirectories)); err != nil {
+	if err := CheckNewLabel(d.s, catalog.NounDirectory.With(), directory.Name, maps.Keys(d.s.UserDirectories)); err != nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if len(d.s.UserDirectories) >= maxUserDirectories {
@@ -104,7 +104,7 @@ func (d *Database) userDirectoryGrant(c *pb.Command, k *pb.UserDirectoryGrant) *
 		}
 		a.Groups = MappedGroups(directory, a.Groups)
 	}
-	d.event(c, directory.Name, catalog.DirectorySetRole.With(group.Name, directory.Name, CodedGrantsText(group.Grants)))
+	d.event(c, directory.Name, catalog.DirectorySetRole.With(group.Name, directory.Name, GrantsText(group.Grants)))
 	return ok()
 }
 

@@ -58,7 +58,7 @@ func TestDirectoryUserIsSignedOutOnlyForALostRole(t *testing.T) {
 		d := withDirectoryUser(t)
 		d.must(c.change)
 		a := d.State().Accounts[directoryUser]
-		role, signedOut := GrantsText(AccountGrants(d.State(), a)), !bytes.Equal(a.Stamp, firstStamp)
+		role, signedOut := GrantsText(AccountGrants(d.State(), a)).String(), !bytes.Equal(a.Stamp, firstStamp)
 		if role != c.role || signedOut != c.signedOut {
 			t.Errorf("%s: role %s, signed out = %v, want %s, %v", name, role, signedOut, c.role, c.signedOut)
 		}

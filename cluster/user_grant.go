@@ -52,12 +52,7 @@ func grantsInclude(grants, others []*pb.Grant) bool {
 }
 
 // GrantsText describes grants for a message.
-func GrantsText(grants []*pb.Grant) string {
-	return CodedGrantsText(grants).String()
-}
-
-// CodedGrantsText is GrantsText for texts with codes.
-func CodedGrantsText(grants []*pb.Grant) message.Text {
+func GrantsText(grants []*pb.Grant) message.Text {
 	var parts []message.Text
 	for _, g := range grants {
 		part := catalog.Term.With(UserRoleWord(g.Role))

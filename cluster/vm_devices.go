@@ -28,15 +28,10 @@ func needsDevices(g *pb.Group) bool {
 }
 
 // DevicesLacking describes the networks and hardware that a VM needs and a node lacks, or returns an empty
-// string. A device that the node has not reported on is considered present.
-func DevicesLacking(s *pb.State, g *pb.Group, n *pb.Node) string {
-	return CodedDevicesLacking(s, g, n).String()
-}
-
-// CodedDevicesLacking is DevicesLacking for texts with codes.
-func CodedDevicesLacking(s *pb.State, g *pb.Group, n *pb.Node) message.Text {
+// text. A device that the node has not reported on is considered present.
+func DevicesLacking(s *pb.State, g *pb.Group, n *pb.Node) message.Text {
 	var lacks []message.Text
-	if why := CodedNetworkLacks(s, g, n); !why.IsZero() {
+	if why := NetworkLacks(s, g, n); !why.IsZero() {
 		lacks = append(lacks, why)
 	}
 	if has := n.GetFacts().GetHardware(); has != nil {

@@ -24,7 +24,7 @@ func TestPlacementRequiresTheVMsFirmware(t *testing.T) {
 		{&pb.Hardware{Emulated: []string{resources.HardwareUEFI}}, []string{"s2", "swtpm"}},
 		{&pb.Hardware{}, []string{"s2", "swtpm", "ovmf"}},
 	} {
-		got := DevicesLacking(s, g, node(c.has))
+		got := DevicesLacking(s, g, node(c.has)).String()
 		if got != "" && c.want == nil {
 			t.Errorf("DevicesLacking on a node with %v = %q, want empty", c.has, got)
 		}

@@ -42,7 +42,7 @@ func CheckGrowth(s *pb.State, name string, memoryMiB uint64, cpus uint32) error 
 	g.Cpus = g.Cpus + uint32(more.CPUs)
 	g.Next = nil
 	if short := Shortages(grown, HoldingsOf(grown), nil, 0); len(short) > 0 {
-		return catalog.GrowthUsesReserve.Err(name, reserveWords(s), CodedDescribeShortage(grown, short[0]))
+		return catalog.GrowthUsesReserve.Err(name, reserveWords(s), DescribeShortage(grown, short[0]))
 	}
 	return nil
 }

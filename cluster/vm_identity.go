@@ -46,13 +46,7 @@ func mayHaveProcess(g *pb.Group) bool {
 }
 
 // IdentityUser returns a VM other than name that runs with a part of an identity, and that part.
-func IdentityUser(s *pb.State, name string, id *pb.MachineIdentity) (other, shared string) {
-	other, codedShared := CodedIdentityUser(s, name, id)
-	return other, codedShared.String()
-}
-
-// CodedIdentityUser is IdentityUser for texts with codes.
-func CodedIdentityUser(s *pb.State, name string, id *pb.MachineIdentity) (other string, shared message.Text) {
+func IdentityUser(s *pb.State, name string, id *pb.MachineIdentity) (other string, shared message.Text) {
 	for _, g := range s.Groups {
 		if part := sharedIdentity(id, g.Identity); !part.IsZero() && g.Name != name && mayHaveProcess(g) && (other == "" || g.Name < other) {
 			other, shared = g.Name, part
@@ -78,7 +72,7 @@ func (d *Database) groupIdentify(k *pb.GroupIdentify) *pb.Result {
 	if res != nil {
 		return res
 	}
-	if other, shared := CodedIdentityUser(d.s, g.Name, k.Identity); other != "" {
+	if other, shared := IdentityUser(d.s, g.Name, k.Identity); other != "" {
 		return refuse(pb.Code_CODE_REFUSED, catalog.IdentityRunning.With(g.Name, shared, other))
 	}
 	for other := range maps.Values(d.s.Groups) {

@@ -114,7 +114,7 @@ func processorNotes(s *pb.State, g *pb.Group) (out []message.Text) {
 // setCPU changes the CPU model of the cluster. It does not check whether the model exists:
 // versions know different models, and replicas must not differ.
 func (d *Database) setCPU(c *pb.Command, model string) *pb.Result {
-	if err := CodedCheckName(catalog.NounCPUModel.With(), model); err != nil {
+	if err := CheckName(catalog.NounCPUModel.With(), model); err != nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	was := CPUSetting(d.s)

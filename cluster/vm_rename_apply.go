@@ -28,7 +28,7 @@ func (d *Database) groupRename(c *pb.Command, k *pb.GroupRename) *pb.Result {
 	if res := cmp.Or(refuseReplicated(d.s, g.Name, false), refuseReplicated(d.s, k.NewName, false)); res != nil {
 		return res
 	}
-	if err := CodedCheckNewLabel(d.s, catalog.NounVMOrGroup.With(), k.NewName, others(d.s.Groups, g.Name)); err != nil {
+	if err := CheckNewLabel(d.s, catalog.NounVMOrGroup.With(), k.NewName, others(d.s.Groups, g.Name)); err != nil {
 		return refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	d.renameInBackups(c, g, k.NewName)

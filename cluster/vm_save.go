@@ -32,16 +32,11 @@ func saveActions(s *pb.State, l Local, g *pb.Group, m LocalMachine) (out []Actio
 
 // endSave cancels a save.
 func endSave(g *pb.Group, reason message.Text) Action {
-	return Report{What: "save/" + g.Name, Command: CodedEndSave(g.Name, g.Saving.GetId(), reason)}
+	return Report{What: "save/" + g.Name, Command: EndSave(g.Name, g.Saving.GetId(), reason)}
 }
 
 // EndSave returns the command that cancels a save. Only after its commit may the VM continue.
-func EndSave(name string, id uint64, reason string) *pb.Command {
-	return CodedEndSave(name, id, message.Plain(reason))
-}
-
-// CodedEndSave is EndSave for texts with codes.
-func CodedEndSave(name string, id uint64, reason message.Text) *pb.Command {
+func EndSave(name string, id uint64, reason message.Text) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_GroupSaveEnd{GroupSaveEnd: &pb.GroupSaveEnd{
 		Name: name, Id: id, Reason: reason.String(),
 		CodedReason: messagepb.Of(reason),
@@ -77,7 +72,7 @@ func Settle(g *pb.Group, node uint64) *pb.Command {
 			}},
 		}
 	case g.Saving != nil:
-		return CodedEndSave(g.Name, g.Saving.Id, catalog.ClusterdStoppedInSave.With())
+		return EndSave(g.Name, g.Saving.Id, catalog.ClusterdStoppedInSave.With())
 	case g.Saved != nil && (st.GetEpoch() != g.Epoch || st.GetDetail() != restoreVoid):
 		return voidRestore(g)
 	}

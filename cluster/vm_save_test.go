@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 	"quorate/migration"
 )
 
@@ -279,8 +280,8 @@ func TestMaintenanceSavesMachinesFirst(t *testing.T) {
 	}
 	d = newDB(t)
 	d.must(save(false))
-	d.must(EndSave("sql", d.State().Groups["sql"].Saving.Id, "no room"))
-	if why := NotSavedFor(d.State(), d.State().Volumes["Volume1"]); !strings.Contains(why, "no room") {
+	d.must(EndSave("sql", d.State().Groups["sql"].Saving.Id, message.Plain("no room")))
+	if why := NotSavedFor(d.State(), d.State().Volumes["Volume1"]).String(); !strings.Contains(why, "no room") {
 		t.Fatalf("NotSavedFor = %q, want the reason of the failed save", why)
 	}
 	d.must(maintenance(false, false))
@@ -493,7 +494,7 @@ func (x *stage) save(node uint64, a SaveMachine) {
 	}
 	delete(x.files, a.Save)
 	x.point(node)
-	if _, known := x.propose(EndSave("sql", a.Save, "full")); !known {
+	if _, known := x.propose(EndSave("sql", a.Save, message.Plain("full"))); !known {
 		return
 	}
 	x.point(node)

@@ -59,12 +59,7 @@ func nodesAgainst(s *pb.State, name string) (deprecated, lacking []string) {
 }
 
 // MachineTypeFault says on which nodes QEMU lacks a versioned machine type or has deprecated it, or returns "".
-func MachineTypeFault(s *pb.State, name string) string {
-	return CodedMachineTypeFault(s, name).String()
-}
-
-// CodedMachineTypeFault is MachineTypeFault for texts with codes.
-func CodedMachineTypeFault(s *pb.State, name string) message.Text {
+func MachineTypeFault(s *pb.State, name string) message.Text {
 	if !strings.Contains(name, ".") {
 		return message.Text{} // an alias such as q35, which nodes do not report
 	}
@@ -102,7 +97,7 @@ func ChooseMachineType(s *pb.State, text string) (string, error) {
 	case slices.Contains(common, name):
 		return name, nil
 	case slices.Contains(known, name):
-		return "", catalog.MachineTypeNotEverywhere.Err(CodedMachineTypeFault(s, name), latest)
+		return "", catalog.MachineTypeNotEverywhere.Err(MachineTypeFault(s, name), latest)
 	}
 	return "", catalog.NoSuchMachineType.Err(text, latest)
 }
@@ -135,7 +130,7 @@ func MachineTypeForNew(s *pb.State, usual string) string {
 	switch {
 	case len(everywhere) > 0:
 		return everywhere[len(everywhere)-1]
-	case CodedMachineTypeFault(s, usual).IsZero():
+	case MachineTypeFault(s, usual).IsZero():
 		return usual
 	case len(s.Peers) > 0 && len(own) > 0:
 		return own[0] // the one that a peer's older QEMU most probably has

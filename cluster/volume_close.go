@@ -320,13 +320,8 @@ func noMachinesActive(s *pb.State, l Local, volume string) bool {
 }
 
 // NotSavedFor returns a VM that could not be saved for the maintenance of a volume, and why,
-// or an empty string.
-func NotSavedFor(s *pb.State, v *pb.Volume) string {
-	return CodedNotSavedFor(s, v).String()
-}
-
-// CodedNotSavedFor is NotSavedFor for texts with codes.
-func CodedNotSavedFor(s *pb.State, v *pb.Volume) message.Text {
+// or an empty text.
+func NotSavedFor(s *pb.State, v *pb.Volume) message.Text {
 	for _, name := range v.Held {
 		if g := s.Groups[name]; g.GetDesire() == pb.Desire_DESIRE_STARTED && g.Saving == nil && g.NotSaved != "" {
 			return catalog.NotSavedKeepsRunning.With(name, g.CodedNotSaved.Text(g.NotSaved))
@@ -335,18 +330,13 @@ func CodedNotSavedFor(s *pb.State, v *pb.Volume) message.Text {
 	return message.Text{}
 }
 
-// ClosingWaits returns what the closing of a volume waits for, or an empty string.
-func ClosingWaits(s *pb.State, v *pb.Volume) string {
-	return CodedClosingWaits(s, v).String()
-}
-
-// CodedClosingWaits is ClosingWaits for texts with codes.
-func CodedClosingWaits(s *pb.State, v *pb.Volume) message.Text {
+// ClosingWaits returns what the closing of a volume waits for, or an empty text.
+func ClosingWaits(s *pb.State, v *pb.Volume) message.Text {
 	var parts []message.Text
 	if on := machinesOn(s, v.Name, func(g *pb.Group) bool { return !isStopped(g) }); len(on) > 0 {
 		parts = append(parts, catalog.VMsNotOffYet.With(message.ListOf(on, ", ")))
 	}
-	if why := CodedNotSavedFor(s, v); !why.IsZero() {
+	if why := NotSavedFor(s, v); !why.IsZero() {
 		parts = append(parts, why)
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {

@@ -59,7 +59,7 @@ func TestVMNeedsAllItsVolumesOnItsNode(t *testing.T) {
 	d.must(volumeSeen("Volume2", 1, 1, PathLost))
 	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}, "does not reach Volume2")
 	set := slices.DeleteFunc(Candidates(d.State()), func(c resources.Candidate) bool { return c.ID == 2 })
-	if p := (placing{s: d.State()}).placed(g, needOf(g), set); p.Node != 0 || !strings.Contains(p.Explain(), "Volume2") {
+	if p := (placing{s: d.State()}).placed(g, needOf(g), set); p.Node != 0 || !strings.Contains(p.Explain().String(), "Volume2") {
 		t.Errorf("placement = %+v, want no node because of Volume2", p)
 	}
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE))

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 )
 
 const annexedDisk = "/ClusterStorage/Volume2/sql@aaaaaa/disk1.raw"
@@ -37,7 +38,7 @@ func TestFailedDiskMoveLeavesOnlyItsHiddenCopy(t *testing.T) {
 	d := twoVolumes(t)
 	id := d.must(diskMoveStart(func(*pb.StorageMoveStart) {})).Number
 	d.must(storageBegin(id))
-	d.must(StorageFailed("sql", id, "the volume is full"))
+	d.must(StorageFailed("sql", id, message.Plain("the volume is full")))
 	d.refused(storageSwitch(id, d.s.Groups["sql"].Epoch), "the volume is full")
 	d.endMoveWithLeftover(id, "Volume2", "/ClusterStorage/Volume2/sql@aaaaaa/.disk1.raw.move-1")
 }

@@ -244,14 +244,14 @@ func (d *Database) volumeAdd(c *pb.Command, k *pb.VolumeAdd) *pb.Result {
 // name.
 func (d *Database) volumeName(name string) (string, *pb.Result) {
 	for i := 1; name == ""; i++ {
-		if try := fmt.Sprintf("Volume%d", i); CodedCheckNewLabel(d.s, catalog.NounVolume.With(), try, maps.Keys(d.s.Volumes)) == nil {
+		if try := fmt.Sprintf("Volume%d", i); CheckNewLabel(d.s, catalog.NounVolume.With(), try, maps.Keys(d.s.Volumes)) == nil {
 			name = try
 		}
 	}
 	if d.s.Volumes[name] != nil {
 		return "", refuse(pb.Code_CODE_REFUSED, catalog.VolumeExists.With(name))
 	}
-	if err := CodedCheckNewLabel(d.s, catalog.NounVolume.With(), name, maps.Keys(d.s.Volumes)); err != nil {
+	if err := CheckNewLabel(d.s, catalog.NounVolume.With(), name, maps.Keys(d.s.Volumes)); err != nil {
 		return "", refuse(pb.Code_CODE_INVALID, message.OfError(err))
 	}
 	if d.s.Volumes == nil {

@@ -30,7 +30,7 @@ func (d *Database) applyTrash(c *pb.Command) *pb.Result {
 	case k == nil:
 		return nil
 	case k.KeepMs < 0 || k.KeepMs > maxTrashKeep.Milliseconds():
-		return refuse(pb.Code_CODE_INVALID, catalog.TrashRetentionRange.With(k.KeepMs, CodedTrashKeepText(maxTrashKeep)))
+		return refuse(pb.Code_CODE_INVALID, catalog.TrashRetentionRange.With(k.KeepMs, TrashKeepText(maxTrashKeep)))
 	case k.KeepMs == TrashKeep(d.s).Milliseconds():
 		return ok()
 	}
@@ -38,7 +38,7 @@ func (d *Database) applyTrash(c *pb.Command) *pb.Result {
 	if k.KeepMs == 0 {
 		d.event(c, d.s.Cluster.Name, catalog.TrashSetOff.With())
 	} else {
-		d.event(c, d.s.Cluster.Name, catalog.TrashSet.With(CodedTrashKeepText(TrashKeep(d.s))))
+		d.event(c, d.s.Cluster.Name, catalog.TrashSet.With(TrashKeepText(TrashKeep(d.s))))
 	}
 	return ok()
 }
@@ -56,12 +56,7 @@ func TrashKeep(s *pb.State) time.Duration {
 }
 
 // TrashKeepText formats a retention time, in days if it is several whole days.
-func TrashKeepText(keep time.Duration) string {
-	return CodedTrashKeepText(keep).String()
-}
-
-// CodedTrashKeepText is TrashKeepText for texts with codes.
-func CodedTrashKeepText(keep time.Duration) message.Text {
+func TrashKeepText(keep time.Duration) message.Text {
 	const day = 24 * time.Hour
 	if keep > day && keep%day == 0 {
 		return catalog.Days.With(fmt.Sprintf("%d", keep/day))
@@ -111,13 +106,8 @@ func TrashDue(entries []TrashEntry, keep time.Duration, missing int64) (expired,
 }
 
 // RevertNotKept returns why the trash cannot keep the current state of a VM's disks at a revert, or
-// an empty string. It keeps the top layer, which is of no use once the layer below it has changed.
-func RevertNotKept(s *pb.State, cp *pb.Checkpoints) string {
-	return CodedRevertNotKept(s, cp).String()
-}
-
-// CodedRevertNotKept is RevertNotKept for texts with codes.
-func CodedRevertNotKept(s *pb.State, cp *pb.Checkpoints) message.Text {
+// an empty text. It keeps the top layer, which is of no use once the layer below it has changed.
+func RevertNotKept(s *pb.State, cp *pb.Checkpoints) message.Text {
 	switch base := CheckpointOf(cp, cp.GetCurrent()); {
 	case FormatOf(s) < TrashFormat:
 		return catalog.TrashNeedsUpgrade.With()

@@ -51,7 +51,7 @@ func TestTrashRetention(t *testing.T) {
 	}
 	expect := func(keep time.Duration, notKept string) {
 		t.Helper()
-		if got, why := TrashKeep(d.State()), RevertNotKept(d.State(), nil); got != keep || why != notKept {
+		if got, why := TrashKeep(d.State()), RevertNotKept(d.State(), nil).String(); got != keep || why != notKept {
 			t.Errorf("the trash keeps for %v, and not a revert because %q; want %v and %q", got, why, keep, notKept)
 		}
 	}

@@ -264,12 +264,7 @@ const maxExplained = 8
 
 // Chosen is like Explain, for the event that a group moves: it names the chosen node, and leaves
 // out the former one, whose reason the event already has.
-func (p Placement) Chosen(former string) string {
-	return p.CodedChosen(former).String()
-}
-
-// CodedChosen is Chosen for texts with codes.
-func (p Placement) CodedChosen(former string) message.Text {
+func (p Placement) Chosen(former string) message.Text {
 	why := p.CodedWhy.Or(p.Why)
 	text := catalog.NodeChosen.With(p.Name, why)
 	m := why.Message()
@@ -289,12 +284,7 @@ func (p Placement) RejectionsWithout(node string) message.Text {
 
 // Explain describes the placement in one line. It lists only some rejected nodes, because the text is stored
 // with every group that moves.
-func (p Placement) Explain() string {
-	return p.CodedExplain().String()
-}
-
-// CodedExplain is Explain for texts with codes.
-func (p Placement) CodedExplain() message.Text {
+func (p Placement) Explain() message.Text {
 	s := p.CodedWhy.Or(p.Why)
 	if p.Node == 0 {
 		s = catalog.NoNodeCanRunIt.With()

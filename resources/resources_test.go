@@ -23,11 +23,11 @@ func TestPlace(t *testing.T) {
 	for _, want := range []string{
 		"s1: it is down", "s2: it does not reach Volume1", "s3: 500 MiB are free, 1000 are needed", "s6: it failed there",
 	} {
-		if !strings.Contains(p.Explain(), want) {
-			t.Errorf("%q lacks %q", p.Explain(), want)
+		if !strings.Contains(p.Explain().String(), want) {
+			t.Errorf("%q lacks %q", p.Explain().String(), want)
 		}
 	}
-	if p := Place(n, all[:3]); p.Node != 0 || !strings.HasPrefix(p.Explain(), "no node can run it") {
+	if p := Place(n, all[:3]); p.Node != 0 || !strings.HasPrefix(p.Explain().String(), "no node can run it") {
 		t.Fatalf("Place without a suitable node = %+v, want no node", p)
 	}
 }
@@ -62,8 +62,8 @@ func TestPlaceByPolicy(t *testing.T) {
 		{[]Candidate{big}, "big", "no other node can run it", ""},
 	} {
 		p := Place(Need{Group: "g", MemoryMiB: 10}, c.of)
-		if p.Name != c.want || p.Why != c.why || !strings.Contains(p.Explain(), c.not) {
-			t.Errorf("%q and not %q: %s", p.Name, c.want, p.Explain())
+		if p.Name != c.want || p.Why != c.why || !strings.Contains(p.Explain().String(), c.not) {
+			t.Errorf("%q and not %q: %s", p.Name, c.want, p.Explain().String())
 		}
 	}
 }

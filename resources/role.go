@@ -155,12 +155,7 @@ func (r *Role) Set(all []Resource) {
 }
 
 // Recall sets how often resources have failed before, as recorded by another process.
-func (r *Role) Recall(name string, failures []time.Time, fault string) {
-	r.CodedRecall(name, failures, message.Plain(fault))
-}
-
-// CodedRecall is Recall for texts with codes.
-func (r *Role) CodedRecall(name string, failures []time.Time, fault message.Text) {
+func (r *Role) Recall(name string, failures []time.Time, fault message.Text) {
 	if p := r.part(name); p != nil && len(p.failures) == 0 {
 		p.failures, p.fault = slices.Clone(failures), fault
 	}
@@ -418,7 +413,7 @@ func (r *Role) Statuses(now time.Time) []Status {
 		case p.op == Stop, p.op == Force, p.phase == Failed:
 			s.Phase = Stopping
 		case p.phase == Offline && len(p.failures) > p.Restarts && r.wants && r.up:
-			detailText := catalog.ResourceFailedRepeatedly.With(CodedOften(len(p.failures)), p.fault)
+			detailText := catalog.ResourceFailedRepeatedly.With(Often(len(p.failures)), p.fault)
 			s.Phase = Failed
 			s.Detail, s.CodedDetail = detailText.String(), detailText
 		case p.phase == Offline && r.shouldRun() && !r.dependenciesMet(p, ""):
@@ -488,12 +483,7 @@ func findCycle(by map[string]Resource, name string, way []string, done map[strin
 }
 
 // Often formats a number of times, as in "once" or "3 times".
-func Often(times int) string {
-	return CodedOften(times).String()
-}
-
-// CodedOften is Often for texts with codes.
-func CodedOften(times int) message.Text {
+func Often(times int) message.Text {
 	if times == 1 {
 		return catalog.Once.With()
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"quorate/internal/message"
 )
 
 // roleHarness drives a Role and reports the result of each step to it.
@@ -258,7 +260,7 @@ func TestUnwantedStartIsCancelled(t *testing.T) {
 // desired state is set.
 func TestNewProcessProbesResources(t *testing.T) {
 	w := &roleHarness{t: t, r: NewRole([]Resource{plain("ip"), plain("web", "ip")}), now: time.Unix(1000, 0)}
-	w.r.Recall("web", []time.Time{w.now.Add(-time.Second)}, "crashed")
+	w.r.Recall("web", []time.Time{w.now.Add(-time.Second)}, message.Plain("crashed"))
 	w.r.Next(w.now)
 	if w.r.State(w.now).Known {
 		t.Fatal("the group's state is known before its resources were probed")

@@ -283,19 +283,6 @@ func (t Type) Format(settings map[string]string) uint32 {
 
 var settingName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]{0,62}$`)
 
-// Shown returns the settings without secrets.
-//
-// Deprecated: it hides no parameter of an OCF agent. The responses of the API have no secrets.
-func (t Type) Shown(settings map[string]string) map[string]string {
-	out := maps.Clone(settings)
-	for _, s := range t.Settings {
-		if s.Secret && out[s.Name] != "" {
-			out[s.Name] = "(not shown)"
-		}
-	}
-	return out
-}
-
 func (t Type) names() string {
 	var out []string
 	for _, s := range t.Settings {

@@ -94,7 +94,7 @@ func backupProblems(all []*apipb.BackupStanding, add problemAdder) {
 	for _, b := range all {
 		switch {
 		case b.Unscheduled != "":
-			add(b.Machine, catalog.BackupUnscheduledAtSite.With(cluster.CodedUnscheduledText(b.Machine, b.Unscheduled), b.Unscheduled))
+			add(b.Machine, catalog.BackupUnscheduledAtSite.With(cluster.UnscheduledText(b.Machine, b.Unscheduled), b.Unscheduled))
 		case b.Overdue != "":
 			late = append(late, b)
 		default:
@@ -166,8 +166,8 @@ func BackupJobs(s *pb.State, now time.Time) (out []*apipb.BackupJobInfo) {
 // that cancels it.
 func backupWaits(s *pb.State, g *pb.Group, j *pb.BackupJob) message.Text {
 	if g.Backups.Attempt.GetJob() == j.Id {
-		return cluster.CodedBackupWaits(s, g)
+		return cluster.BackupWaits(s, g)
 	}
-	return cmp.Or(cluster.CodedWaitsFor(s, g.Name, pb.Operation_OPERATION_BACKUP, 0), cluster.CodedBackupWaits(s, g),
-		cluster.CodedBackupWaitsForPeer(s, g, j))
+	return cmp.Or(cluster.WaitsFor(s, g.Name, pb.Operation_OPERATION_BACKUP, 0), cluster.BackupWaits(s, g),
+		cluster.BackupWaitsForPeer(s, g, j))
 }

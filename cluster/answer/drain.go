@@ -26,7 +26,7 @@ func Disarm(s *pb.State) *apipb.DisarmInfo {
 // Drain adds a node's drain, the groups returning to it, and its quarantine to out.
 func Drain(s *pb.State, n *pb.Node, out *apipb.NodeInfo) {
 	out.Held = withoutDuration(n.Held)
-	until, why := cluster.CodedQuarantine(n)
+	until, why := cluster.Quarantine(n)
 	out.QuarantinedUntilMs = until
 	if until != 0 && out.State == "up" && n.Drain == nil {
 		out.State = "quarantined"

@@ -21,7 +21,7 @@ func Failover(s *pb.State, r *pb.FailoverRecord, named cluster.Profile) *apipb.F
 		out.HeardMs = r.Found.GetAtMs() - r.SilentMs
 	}
 	for _, p := range r.Proofs {
-		text := cluster.CodedDescribeProof(p.Kind, p.Disk)
+		text := cluster.DescribeProof(p.Kind, p.Disk)
 		out.Proofs = append(out.Proofs, &apipb.FailoverProofInfo{AtMs: p.At.GetAtMs(), Text: text.String(), CodedText: messagepb.Of(text)})
 	}
 	for _, g := range r.Groups {

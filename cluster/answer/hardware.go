@@ -21,7 +21,7 @@ func addHardwareInfo(s *pb.State, g *pb.Group, out *apipb.GroupInfo) {
 	now := g.Status.GetSize()
 	next := cmp.Or(g.Status.GetNext(), now)
 	out.MachineType, out.MissingDevices = next.GetMachineType(), next.GetMissingDevices()
-	out.MachineTypeFault, out.CodedMachineTypeFault = messagepb.Split(cluster.CodedMachineTypeFault(s, out.MachineType))
+	out.MachineTypeFault, out.CodedMachineTypeFault = messagepb.Split(cluster.MachineTypeFault(s, out.MachineType))
 	if len(out.MissingDevices) == 0 && len(now.GetMissingDevices()) > 0 {
 		out.MissingDevices, out.DevicesPending = now.MissingDevices, true
 	}

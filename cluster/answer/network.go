@@ -25,7 +25,7 @@ func Network(s *pb.State, n *pb.Network) *apipb.NetworkInfo {
 			}
 		}
 	}
-	if lost := cluster.CodedLostPaths(s, n.Subnet); len(lost) > 0 {
+	if lost := cluster.LostPaths(s, n.Subnet); len(lost) > 0 {
 		detail := message.Join(lost, "; ")
 		out.State = "partitioned"
 		out.Detail, out.CodedDetail = detail.String(), messagepb.Of(detail)

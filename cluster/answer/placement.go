@@ -41,7 +41,7 @@ func Placement(s *pb.State) *apipb.PlacementInfo {
 // Shortages describes the groups that would not fit on the remaining nodes after node failures.
 func Shortages(s *pb.State, all []*pb.Shortage) (out []*apipb.ShortageInfo) {
 	for _, x := range all {
-		text := cluster.CodedDescribeShortage(s, x)
+		text := cluster.DescribeShortage(s, x)
 		info := &apipb.ShortageInfo{Groups: x.Groups, Count: x.Count, MemoryMib: x.MemoryMib, Text: text.String(), CodedText: messagepb.Of(text)}
 		for _, id := range x.Lost {
 			info.Lost = append(info.Lost, cluster.NodeName(s, id))

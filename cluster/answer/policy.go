@@ -11,7 +11,7 @@ import (
 
 // Rule describes an affinity rule.
 func Rule(s *pb.State, a *pb.Affinity) *apipb.RuleInfo {
-	broken := cluster.CodedBroken(s, a)
+	broken := cluster.Broken(s, a)
 	out := &apipb.RuleInfo{
 		Name: a.Name, Kind: "apart", Strict: a.Hard, Groups: a.Groups, Broken: broken.String(),
 		CodedBroken: messagepb.Of(broken),

@@ -251,7 +251,7 @@ func Group(s *pb.State, g *pb.Group) *apipb.GroupInfo {
 	case g.Status.GetEpoch() != g.Epoch && g.Desire == pb.Desire_DESIRE_STARTED:
 		out.State = "pending"
 	}
-	if held := cluster.CodedStartHeld(s, g); !held.IsZero() && out.Desired == "started" &&
+	if held := cluster.StartHeld(s, g); !held.IsZero() && out.Desired == "started" &&
 		(out.State == "offline" || out.State == "failed" || out.State == "pending") {
 		if out.Detail == "" {
 			out.Detail, out.CodedDetail = messagepb.Split(catalog.NotStarted.With(held))

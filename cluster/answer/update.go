@@ -26,7 +26,7 @@ func Update(s *pb.State) *apipb.UpdateInfo {
 	if u == nil {
 		return &apipb.UpdateInfo{}
 	}
-	waits := cluster.CodedUpdateWaits(s)
+	waits := cluster.UpdateWaits(s)
 	out := &apipb.UpdateInfo{
 		Id: u.Id, State: enumWord(updateStates, int32(u.State)), Why: u.Why, CodedWhy: u.CodedWhy, Waits: waits.String(),
 		CodedWaits: messagepb.Of(waits), Command: u.Command,

@@ -30,7 +30,7 @@ func VirtualNetworkInfo(s *pb.State, v *pb.VirtualNetwork) *apipb.VirtualNetwork
 		at := &apipb.VirtualNetworkNode{Node: n.Name, Bridge: cluster.BridgeFor(s, n.Id, have, v.Name), Own: v.Nodes[n.Id] != ""}
 		lacks := catalog.BridgesUnreported.With()
 		if have != nil {
-			_, lacks = cluster.CodedNetworkAt(s, n, have, v.Name)
+			_, lacks = cluster.NetworkAt(s, n, have, v.Name)
 			lacks = cmp.Or(lacks, cluster.UplinkFault(s, n, v.Name))
 		}
 		at.Lacks, at.CodedLacks = messagepb.Split(lacks)

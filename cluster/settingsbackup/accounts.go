@@ -60,7 +60,7 @@ func missingSecrets(now *pb.State, b *Backup) (out []string) {
 	for _, name := range slices.Sorted(maps.Keys(b.State.Accounts)) {
 		if a := b.State.Accounts[name]; !b.Secrets && !a.Disabled && cluster.AccountNamed(now, name) == nil {
 			out = append(out, fmt.Sprintf("the backup has no password for %s, who had the role %s: `clusterctl user add %s --ask-password`",
-				name, cluster.CodedGrantsText(a.Grants), shell.Quote(name)))
+				name, cluster.GrantsText(a.Grants), shell.Quote(name)))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.State.UserDirectories)) {

@@ -297,7 +297,7 @@ func (b *Backup) Missing(now *pb.State) (out []string) {
 			continue
 		}
 		out = append(out, fmt.Sprintf("%s needs a new certificate with the role %s: `clusterctl user add %s`",
-			a.User, cluster.CodedGrantsText(cluster.CertificateGrants(a)), shell.Quote(a.User)))
+			a.User, cluster.GrantsText(cluster.CertificateGrants(a)), shell.Quote(a.User)))
 	}
 	return append(out, missingSecrets(now, b)...)
 }

@@ -25,14 +25,6 @@ type Identity struct {
 	ClusterID string
 	NodeID    uint64
 	NodeName  string
-	// GossipKey is the key from when the identity was loaded.
-	//
-	// Deprecated: use Gossip.
-	GossipKey []byte
-	// Authority is the CA at the time the identity was loaded, or nil if this node did not sign certificates.
-	//
-	// Deprecated: use Signer.
-	Authority *Authority
 
 	dir     string
 	current atomic.Pointer[material]
@@ -55,7 +47,7 @@ func Load(dir string) (*Identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	id := &Identity{dir: dir, NodeName: m.leaf.Subject.CommonName, GossipKey: m.gossip, Authority: m.signer}
+	id := &Identity{dir: dir, NodeName: m.leaf.Subject.CommonName}
 	if id.ClusterID, id.NodeID, err = PeerNode(m.leaf); err != nil {
 		return nil, err
 	}

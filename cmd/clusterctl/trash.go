@@ -33,7 +33,9 @@ short of space, the oldest entries are deleted earlier.`,
 		&cmdTrashList{app: n.app}, &cmdTrashRestore{app: n.app}, &cmdTrashEmpty{app: n.app}, &cmdTrashSet{app: n.app})
 }
 
-func keepText(ms int64) string { return cluster.TrashKeepText(time.Duration(ms) * time.Millisecond) }
+func keepText(ms int64) string {
+	return cluster.TrashKeepText(time.Duration(ms) * time.Millisecond).String()
+}
 
 // trashPromise returns the sentence of a confirmation prompt that states whether the command can be undone.
 func trashPromise(keepMS int64) string {

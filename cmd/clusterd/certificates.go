@@ -6,12 +6,12 @@ import (
 
 	"quorate/internal/bounded"
 	"quorate/internal/webcert"
-	"quorate/node/clusterd"
+	"quorate/node/options"
 )
 
 // checkCertificates reads the certificates that the configuration names, as the servers do. Only --check fails for them: a running
 // clusterd reports them as a problem, and serves the rest.
-func checkCertificates(opt clusterd.Options) error {
+func checkCertificates(opt options.Node) error {
 	var faults []error
 	for _, server := range []struct{ name, certificate, key string }{
 		{"console", opt.Console.Certificate, opt.Console.Key}, {"metrics", opt.Metrics.Certificate, opt.Metrics.Key},

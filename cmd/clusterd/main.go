@@ -23,6 +23,7 @@ import (
 	"quorate/cluster/client"
 	"quorate/host/system/sdnotify"
 	"quorate/node/clusterd"
+	"quorate/node/options"
 	"quorate/resources/vm"
 )
 
@@ -47,11 +48,11 @@ func run() int {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(memoryLimit)
 	}
-	opt, err := options(os.Args[1:])
+	opt, err := readOptions(os.Args[1:])
 	if err == nil {
 		opt.EnsureDefaults()
 		if opt.check {
-			err = errors.Join(opt.Validate(), checkCertificates(opt.Options))
+			err = errors.Join(opt.Validate(), checkCertificates(opt.Node))
 		}
 	}
 	if err != nil {
@@ -62,10 +63,10 @@ func run() int {
 		return 0
 	}
 	defer func() { _ = opt.Log.Sync() }()
-	opt.MachineLogs = machineLogs(opt.Options)
+	opt.MachineLogs = machineLogs(opt.Node)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	n, err := clusterd.New(opt.Options)
+	n, err := clusterd.New(opt.Node)
 	if err == nil {
 		err = n.Start()
 	}
@@ -89,7 +90,7 @@ func run() int {
 
 // machineLogs mounts a separate in-memory file system for VM logs and returns its path. It returns "" if that
 // fails; VMs run anyway.
-func machineLogs(opt clusterd.Options) string {
+func machineLogs(opt options.Node) string {
 	dir := filepath.Join(opt.StateDir, "logs")
 	if !filepath.IsAbs(dir) {
 		return "" // node.New rejects a relative state directory

@@ -13,8 +13,7 @@ import (
 	"quorate/host/disk/kernel"
 	"quorate/internal/bounded"
 	"quorate/internal/input/edited"
-	"quorate/node/clusterd"
-	daemon "quorate/node/options"
+	"quorate/node/options"
 	"quorate/resources/vm"
 )
 
@@ -37,20 +36,20 @@ type file struct {
 	Backups    string            `yaml:"backups"`
 	BackupKey  string            `yaml:"backup-passphrase-file"`
 	KernelLUNs *bool             `yaml:"kernel-luns"`
-	Metrics    daemon.Metrics    `yaml:"metrics"`
-	Console    daemon.Console    `yaml:"console"`
+	Metrics    options.Metrics    `yaml:"metrics"`
+	Console    options.Console    `yaml:"console"`
 }
 
 const defaultConfig = "/etc/quorate/clusterd.yaml"
 
 type allOptions struct {
-	clusterd.Options
+	options.Node
 	// check makes clusterd validate the settings and exit.
 	check bool
 }
 
-// options reads flags and configuration.
-func options(args []string) (allOptions, error) {
+// readOptions reads flags and configuration.
+func readOptions(args []string) (allOptions, error) {
 	var f file
 	set := flag.NewFlagSet("clusterd", flag.ContinueOnError)
 	config := set.String("config", defaultConfig, "configuration `file` (YAML); the default one may be missing")
@@ -81,7 +80,7 @@ func options(args []string) (allOptions, error) {
 	if under.KernelLUNs != nil && !*under.KernelLUNs {
 		luns = ""
 	}
-	return allOptions{clusterd.Options{
+	return allOptions{options.Node{
 		Name: cmp.Or(f.Name, under.Name), StateDir: cmp.Or(f.State, under.State), RunDir: cmp.Or(f.Run, under.Run), EtcDir: under.Etc,
 		StorageDir: under.Storage, MediaDir: under.Media, Listen: cmp.Or(f.Listen, under.Listen), KeeperPort: under.KeeperPort,
 		GossipPort: under.GossipPort,

@@ -19,6 +19,7 @@ import (
 	"quorate/cluster/client"
 	"quorate/cluster/trust"
 	"quorate/node/clusterd"
+	"quorate/node/options"
 	testport "quorate/test/kit/port"
 	"quorate/test/kit/wait"
 )
@@ -69,7 +70,7 @@ log-level: error
 		t.Fatal(err)
 	}
 	write(t, filepath.Join(dir, "etc", "enroll.key"), base64.StdEncoding.EncodeToString(key)+"\n")
-	opt, err := options([]string{"--config", name})
+	opt, err := readOptions([]string{"--config", name})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +78,7 @@ log-level: error
 		opt.Log.Core().Enabled(zapcore.WarnLevel) {
 		t.Errorf("options = %+v, want the file's storage, networks, QEMU and log level", opt)
 	}
-	n := started(t, opt.Options)
+	n := started(t, opt.Node)
 	defer n.Stop()
 	c := client.Local(dir + "/run/clusterd.sock")
 	defer c.Close()
@@ -110,7 +111,7 @@ log-level: error
 	}
 }
 
-func started(t *testing.T, opt clusterd.Options) *clusterd.Node {
+func started(t *testing.T, opt options.Node) *clusterd.Node {
 	t.Helper()
 	n, err := clusterd.New(opt)
 	if err == nil {
@@ -144,7 +145,7 @@ func TestMemberStartsWithInvalidEnrolmentKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	opt := clusterd.Options{
+	opt := options.Node{
 		Name: "srv7", StateDir: dir + "/state", RunDir: dir + "/run", EtcDir: dir + "/etc", StorageDir: dir + "/storage",
 		Listen: fmt.Sprintf("127.0.0.1:%d", testport.Reserve(t)), Accel: "tcg",
 	}
@@ -207,7 +208,7 @@ func TestFileAsPeopleWriteIt(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "clusterd.yaml")
 	write(t, name, "NAME: s1\nkeeper_port: '7501'\nGossip-Port: 7502\naccel: TCG\nprofile: Fast\nlog_level: ERROR\nnetworks:\n"+
 		"\tServer_LAN: br7\n")
-	opt, err := options([]string{"--config", name})
+	opt, err := readOptions([]string{"--config", name})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -216,7 +217,7 @@ func TestFileAsPeopleWriteIt(t *testing.T) {
 		opt.Profile != "fast" || opt.Networks["Server_LAN"] != "br7" {
 		t.Errorf("options = %+v, Validate = %v, want the values of the file and no error", opt, err)
 	}
-	if opt, err = options([]string{"--config", name, "--accel", "KVM"}); err != nil {
+	if opt, err = readOptions([]string{"--config", name, "--accel", "KVM"}); err != nil {
 		t.Fatal(err)
 	}
 	opt.EnsureDefaults()
@@ -230,7 +231,7 @@ func TestFileAsPeopleWriteIt(t *testing.T) {
 func TestLaterYAMLDocumentsAreIgnored(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "clusterd.yaml")
 	write(t, name, "name: srv7\n---\nnotes: [of ours]\n")
-	if opt, err := options([]string{"--config", name}); err != nil || opt.Name != "srv7" {
+	if opt, err := readOptions([]string{"--config", name}); err != nil || opt.Name != "srv7" {
 		t.Errorf("options = %+v, %v, want the name srv7 from the first document", opt, err)
 	}
 }
@@ -246,15 +247,15 @@ func TestBadOptions(t *testing.T) {
 	} {
 		name := filepath.Join(t.TempDir(), "clusterd.yaml")
 		write(t, name, text)
-		opt, err := options([]string{"--config", name})
+		opt, err := readOptions([]string{"--config", name})
 		if err == nil {
-			_, err = clusterd.New(opt.Options)
+			_, err = clusterd.New(opt.Node)
 		}
 		if err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("starting with %s = %v, want an error containing %q", text, err, says)
 		}
 	}
-	if _, err := options([]string{"--config", none}); err == nil || !strings.Contains(err.Error(), none) {
+	if _, err := readOptions([]string{"--config", none}); err == nil || !strings.Contains(err.Error(), none) {
 		t.Errorf("options with a missing file = %v, want an error that names the file", err)
 	}
 }

@@ -27,9 +27,9 @@ func TestPackagedFileExplainsEverySetting(t *testing.T) {
 	if err := os.WriteFile(all, regexp.MustCompile(`(?m)^#( *[A-Za-z-]+:)`).ReplaceAll(text, []byte("$1")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	opt, err := options([]string{"--config", all})
+	opt, err := readOptions([]string{"--config", all})
 	if err == nil {
-		_, err = clusterd.New(opt.Options)
+		_, err = clusterd.New(opt.Node)
 	}
 	if err != nil {
 		t.Fatal(err)

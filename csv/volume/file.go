@@ -39,34 +39,6 @@ func (v *Volume) regular(ino uint64) (Inode, error) {
 	return i, nil
 }
 
-// GiveBack frees the unwritten space in the blocks [from, to) that is past the end of a file. No node may use
-// the file's extents meanwhile. If there are more extents than one operation may remove, the first ones are
-// kept.
-//
-// Deprecated: use FreeProvisional, which also frees space within a file and keeps space reserved by
-// fallocate.
-func (v *Volume) GiveBack(ino, from, to uint64) (Inode, error) {
-	i, err := v.regular(ino)
-	if err != nil {
-		return Inode{}, err
-	}
-	from = max(from, Blocks(i.Size))
-	var freed uint64
-	es := v.overlapping(ino, from, to)
-	for _, e := range es[max(0, len(es)-v.stepLimit()):] {
-		if e = e.cut(from, to); !e.Written {
-			v.free([]Extent{e}, from, to, &freed)
-			v.replace(ino, e.File, e.end(), nil)
-		}
-	}
-	if freed > 0 {
-		i.Blocks -= freed
-		v.putInode(i)
-		v.endOp()
-	}
-	return i, nil
-}
-
 // kept returns the number of blocks that are reserved for metadata.
 func (v *Volume) kept() uint64 {
 	return minKept + 2*uint64(len(v.tree.leaves)) + v.space.total/keptShare

@@ -101,9 +101,7 @@ func (r *rig) write(ino uint64, off int64, data []byte) error {
 			return err
 		}
 	}
-	if _, err = r.v.Commit(ino, es, end, r.now); err == nil && r.now%3 == 0 {
-		_, err = r.v.GiveBack(ino, 0, MaxFileSize/BlockSize)
-	} else if err == nil && r.now%3 == 1 {
+	if _, err = r.v.Commit(ino, es, end, r.now); err == nil && r.now%3 != 2 {
 		_, err = r.v.FreeProvisional(ino, r.v.Provisionals()[ino])
 	}
 	return err

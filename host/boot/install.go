@@ -10,8 +10,7 @@ import (
 	"os/exec"
 	"slices"
 	"strconv"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"quorate/host/boot/osimage"
 )
@@ -207,7 +206,7 @@ func (s System) configure(ctx context.Context, in Installation) error {
 	}
 	options := fmt.Sprintf("--options=lowerdir=%s/etc,upperdir=%[2]s/etc,workdir=%[2]s/work,xino=off", imageRoot, stateDir)
 	return s.whileMounted(ctx, root+"/etc", command{"--types=overlay", options, "overlay"}, func() error {
-		host := uuid.NewString()
+		host := uuid.New().String()
 		identity := map[string]string{
 			"/etc/machine-id":                randomHex(16),
 			"/etc/iscsi/initiatorname.iscsi": "InitiatorName=iqn.1993-08.org.debian:01:" + randomHex(6),

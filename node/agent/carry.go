@@ -75,14 +75,6 @@ func MigrationRoutes(s *pb.State, from, to *pb.Node) []Route {
 // reasons.
 func (a *Agent) FindRoute(
 	ctx context.Context, to uint64, port uint64, ways []Route,
-) (r Route, dial func(context.Context) (net.Conn, error), skipped []string, err error) {
-	r, dial, codedSkipped, err := a.CodedFindRoute(ctx, to, port, ways)
-	return r, dial, message.Strings(codedSkipped), err
-}
-
-// CodedFindRoute is FindRoute for texts with codes.
-func (a *Agent) CodedFindRoute(
-	ctx context.Context, to uint64, port uint64, ways []Route,
 ) (r Route, dial func(context.Context) (net.Conn, error), skipped []message.Text, err error) {
 	for _, w := range ways {
 		addr := w.Endpoint(port)

@@ -351,13 +351,6 @@ func bandwidthShare(all int64, among int, own int64) int64 {
 	return rate
 }
 
-// TellEvent records an event that has no code.
-//
-// Deprecated: Use Agent.Note.
-func (v *moves) TellEvent(level, kind, subject, text string) {
-	v.a.record(&pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: kind, Subject: subject, Text: text}}})
-}
-
 // end commits that a migration has ended and the VM stays on this node.
 func (v *moves) end(ctx context.Context, act cluster.MoveMachine, reason message.Text) error {
 	v.mu.Lock()

@@ -109,7 +109,7 @@ func (v *moves) plan(ctx context.Context, act cluster.MoveMachine, mc Machine) (
 	if err != nil {
 		return nil, err
 	}
-	way, dial, skipped, err := v.a.CodedFindRoute(ctx, act.To, port, ways)
+	way, dial, skipped, err := v.a.FindRoute(ctx, act.To, port, ways)
 	if err != nil {
 		return nil, err
 	}

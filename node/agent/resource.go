@@ -170,7 +170,7 @@ func (h addressRunner) Check(ctx context.Context, _ bool) (bool, error) {
 		return false, nil
 	}
 	lost := message.Text{}
-	h.a.DB.View(func(s *pb.State) { lost = cluster.CodedAddressLost(s, h.ip, h.a.ID.NodeID) })
+	h.a.DB.View(func(s *pb.State) { lost = cluster.AddressLost(s, h.ip, h.a.ID.NodeID) })
 	if !lost.IsZero() {
 		return true, lost.Err()
 	}

@@ -139,7 +139,7 @@ func (r *roles) syncGroup(g *pb.Group, node uint64) *role {
 			for _, ms := range res.FailedMs {
 				at = append(at, time.UnixMilli(ms))
 			}
-			one.machine.CodedRecall(res.Name, at, res.CodedFault.Text(res.Fault))
+			one.machine.Recall(res.Name, at, res.CodedFault.Text(res.Fault))
 		}
 	}
 	return one

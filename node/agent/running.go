@@ -57,14 +57,8 @@ func (a *Agent) ClaimIdentity(ctx context.Context, name string, s vm.Settings) e
 
 // RunsWithIdentityOf returns another running VM that has the UUID or a MAC address in settings, and the
 // shared value.
-func (a *Agent) RunsWithIdentityOf(name string, settings vm.Settings) (other, shared string) {
-	other, codedShared := a.CodedRunsWithIdentityOf(name, settings)
-	return other, codedShared.String()
-}
-
-// CodedRunsWithIdentityOf is RunsWithIdentityOf for texts with codes.
-func (a *Agent) CodedRunsWithIdentityOf(name string, settings vm.Settings) (other string, shared message.Text) {
-	a.DB.View(func(s *pb.State) { other, shared = cluster.CodedIdentityUser(s, name, identityOf(settings)) })
+func (a *Agent) RunsWithIdentityOf(name string, settings vm.Settings) (other string, shared message.Text) {
+	a.DB.View(func(s *pb.State) { other, shared = cluster.IdentityUser(s, name, identityOf(settings)) })
 	return other, shared
 }
 
@@ -173,7 +167,7 @@ func (a *Agent) refreshIdentity(name string, running vm.Settings) error {
 	id, due := identityOf(running), false
 	a.DB.View(func(s *pb.State) {
 		if !proto.Equal(s.Groups[name].GetIdentity(), id) {
-			other, _ := cluster.CodedIdentityUser(s, name, id)
+			other, _ := cluster.IdentityUser(s, name, id)
 			due = other == "" // otherwise each poll would add a refused command to the log
 		}
 	})

@@ -156,7 +156,7 @@ func (a *Agent) checkStateSpace(folder, volume string, memoryMiB int64) error {
 // abortSave commits the end of a failed save, and resumes the VM. If that fails, RecoverMachine takes over.
 func (a *Agent) abortSave(ctx context.Context, mc Machine, act cluster.SaveMachine, why error) error {
 	ctx = context.WithoutCancel(ctx)
-	if _, err := a.Propose(ctx, cluster.CodedEndSave(act.Group, act.Save, message.OfError(why))); err != nil && !localdb.IsRefused(err) {
+	if _, err := a.Propose(ctx, cluster.EndSave(act.Group, act.Save, message.OfError(why))); err != nil && !localdb.IsRefused(err) {
 		return errors.Join(why, err)
 	}
 	// The save can no longer be committed, but it may have been committed already.

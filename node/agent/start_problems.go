@@ -13,13 +13,7 @@ import (
 
 // StartProblems lists what a node lacks to start a VM: from the saved state that the parameter by describes,
 // or from the VM's disks if by is nil. Free memory is not checked, because the VM may still be running.
-func (a *Agent) StartProblems(ctx context.Context, p vm.Place, by *pb.SavedBy, node uint64) (problems []string, err error) {
-	codedProblems, err := a.CodedStartProblems(ctx, p, by, node)
-	return message.Strings(codedProblems), err
-}
-
-// CodedStartProblems is StartProblems for texts with codes.
-func (a *Agent) CodedStartProblems(ctx context.Context, p vm.Place, by *pb.SavedBy, node uint64) (problems []message.Text, err error) {
+func (a *Agent) StartProblems(ctx context.Context, p vm.Place, by *pb.SavedBy, node uint64) (problems []message.Text, err error) {
 	needs := migration.Needs{Name: p.Name, CPUModel: p.CPUModel, MachineType: p.MachineType, Networks: NetworksOf(p.Settings)}
 	if needs.CPUModel == vm.ClusterCPU {
 		needs.CPUModel = ""

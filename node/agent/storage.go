@@ -136,7 +136,7 @@ func (v *storageMoves) move(ctx context.Context, act cluster.MoveStorage) error 
 	if err == nil || ctx.Err() != nil {
 		return err // after a cancellation, the next clusterd finds the move in progress
 	}
-	_, err = v.a.Propose(ctx, cluster.CodedStorageFailed(act.Group, act.Move, message.OfError(err)))
+	_, err = v.a.Propose(ctx, cluster.StorageFailed(act.Group, act.Move, message.OfError(err)))
 	return err
 }
 

@@ -98,7 +98,7 @@ func (a *Agent) MigrationFacts(ctx context.Context, r *apipb.MigrationFactsReque
 	}
 	f.NetworkNotes = map[string]string{}
 	for _, n := range r.Networks {
-		there, why, err := a.CodedNetworkAt(n)
+		there, why, err := a.NetworkAt(n)
 		if err != nil {
 			return nil, err
 		}

@@ -17,20 +17,14 @@ import (
 
 // NetworkAt calls cluster.NetworkAt with this node's current bridges. If the network has no other problem, why
 // reports a bridge with STP.
-func (a *Agent) NetworkAt(network string) (there bool, why string, err error) {
-	there, codedWhy, err := a.CodedNetworkAt(network)
-	return there, codedWhy.String(), err
-}
-
-// CodedNetworkAt is NetworkAt for texts with codes.
-func (a *Agent) CodedNetworkAt(network string) (there bool, why message.Text, err error) {
+func (a *Agent) NetworkAt(network string) (there bool, why message.Text, err error) {
 	have, err := a.Server.Opt.Bridges()
 	if err != nil {
 		return false, message.Text{}, err
 	}
 	var bridge string
 	a.DB.View(func(s *pb.State) {
-		there, why = cluster.CodedNetworkAt(s, s.Nodes[a.ID.NodeID], have, network)
+		there, why = cluster.NetworkAt(s, s.Nodes[a.ID.NodeID], have, network)
 		bridge = cluster.BridgeFor(s, a.ID.NodeID, have, network)
 	})
 	if there && why.IsZero() {
@@ -50,7 +44,7 @@ func stpWarning(node, bridge string) (message.Text, error) {
 
 // bridge returns this node's bridge for a VM network.
 func (a *Agent) bridge(network string) (bridge string, err error) {
-	there, why, err := a.CodedNetworkAt(network)
+	there, why, err := a.NetworkAt(network)
 	if err != nil {
 		return "", err
 	}

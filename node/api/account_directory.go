@@ -117,7 +117,7 @@ func (a accountService) DirectorySet(
 	d := &pb.UserDirectory{Name: names.Clean(r.Msg.Directory.GetName())}
 	if r.Msg.Add {
 		m.DB.View(func(s *pb.State) {
-			err = cluster.CodedCheckNewLabel(s, catalog.NounDirectory.With(), d.Name, maps.Keys(s.UserDirectories))
+			err = cluster.CheckNewLabel(s, catalog.NounDirectory.With(), d.Name, maps.Keys(s.UserDirectories))
 		})
 		if err != nil {
 			return nil, rpcerr.Invalid(err)

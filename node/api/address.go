@@ -41,7 +41,7 @@ func (h *API) checkAddress(ctx context.Context, text string) error {
 		if a.Host == ip.String() {
 			return rpcerr.Invalid(catalog.ClusterIPOfNode.Err(ip))
 		}
-		if why := member.CodedReserved(a.Network, ip); !why.IsZero() {
+		if why := member.Reserved(a.Network, ip); !why.IsZero() {
 			return rpcerr.Invalid(catalog.ClusterIPReserved.Err(ip, why))
 		}
 		if cluster.OnNetwork(a.Network, text) {

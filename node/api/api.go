@@ -16,8 +16,7 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
@@ -129,8 +128,8 @@ func New(conf Config) *API {
 	if conf.Record == nil {
 		conf.Record = record.NewRecorder("", "") // it joins no cluster, and so writes nothing
 	}
-	h := &API{Config: conf, instance: uuid.NewString(), validations: make(slots, maxValidations)}
-	h.Handlers = backups.New(h.member, nil)
-	h.Sites = sites.New(h.member, nil)
+	h := &API{Config: conf, instance: uuid.New().String(), validations: make(slots, maxValidations)}
+	h.Handlers = backups.New(h.member)
+	h.Sites = sites.New(h.member)
 	return h
 }

@@ -38,7 +38,7 @@ func (h *API) CsvMaintenance(
 			}
 			return nil
 		}, r.Msg.Save)
-		if why := m.CodedNotSavedFor(name); err != nil && !why.IsZero() {
+		if why := m.NotSavedFor(name); err != nil && !why.IsZero() {
 			_, off := m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeMaintenance{VolumeMaintenance: &pb.VolumeMaintenance{Name: name}}})
 			return nil, connect.NewError(connect.CodeFailedPrecondition,
 				errors.Join(catalog.MaintenanceCancelled.Err(why, name), off))

@@ -184,7 +184,7 @@ func (h *API) QuorumSet(
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	if err := m.CodedSetQuorum(ctx, member.WitnessWish{Mode: r.Msg.Mode, Disk: r.Msg.Witness, Share: r.Msg.Share, Force: r.Msg.Force},
+	if err := m.SetQuorum(ctx, member.WitnessWish{Mode: r.Msg.Mode, Disk: r.Msg.Witness, Share: r.Msg.Share, Force: r.Msg.Force},
 		catalog.RequestedByAdministrator.With()); err != nil {
 		return nil, err
 	}

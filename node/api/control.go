@@ -105,7 +105,7 @@ func controlFinished(s *pb.State, name string, task *pb.Task) (bool, error) {
 		return false, nil
 	case task.Outcome != pb.TaskOutcome_TASK_OUTCOME_DONE:
 		return false,
-			connect.NewError(connect.CodeAborted, catalog.TaskDidNotComplete.Err(cluster.CodedTaskTitle(task), task.CodedReason.Text(task.Reason)))
+			connect.NewError(connect.CodeAborted, catalog.TaskDidNotComplete.Err(cluster.TaskTitle(task), task.CodedReason.Text(task.Reason)))
 	case task.Operation != pb.Operation_OPERATION_RESTART:
 		return true, nil
 	case g.Desire != pb.Desire_DESIRE_STARTED:

@@ -84,7 +84,7 @@ func (h *API) CreateCluster(ctx context.Context, r *apipb.CreateRequest, tell me
 // checkCreate validates a request to create a cluster. m is not nil if an earlier attempt has founded the
 // cluster.
 func (h *API) checkCreate(ctx context.Context, r *apipb.CreateRequest, m *member.Member) error {
-	if err := cluster.CodedCheckName(catalog.NounCluster.With(), r.Name); err != nil {
+	if err := cluster.CheckName(catalog.NounCluster.With(), r.Name); err != nil {
 		return rpcerr.Invalid(message.OfError(err).Err())
 	}
 	if r.Quorum != "" {

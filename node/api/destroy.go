@@ -55,7 +55,7 @@ func (h *API) ClusterDestroy(
 	}
 	if s.Quorum.GetWitnessDisk() != "" || s.Quorum.GetWitnessShare() != "" {
 		tell.Say("quorum", "release the witness")
-		if err := m.CodedSetQuorum(ctx, member.WitnessWish{Mode: string(quorum.NodeMajority)},
+		if err := m.SetQuorum(ctx, member.WitnessWish{Mode: string(quorum.NodeMajority)},
 			catalog.RequestedByAdministrator.With()); err != nil {
 			return err
 		}

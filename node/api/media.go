@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"uuid"
 
 	"connectrpc.com/connect"
-	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"quorate/cluster/api/apipb"
@@ -97,7 +97,7 @@ func (h *API) MediaAdd(
 		return nil, err
 	}
 	var cancelled atomic.Bool
-	task := upload{id: uuid.NewString(), name: start.Name, size: start.Size, discard: func() { cancelled.Store(true) }}
+	task := upload{id: uuid.New().String(), name: start.Name, size: start.Size, discard: func() { cancelled.Store(true) }}
 	defer func() { h.uploads.end(task.id, err) }()
 	end, err := receiveMedium(s, up, func(received int) error {
 		if cancelled.Load() {

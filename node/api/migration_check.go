@@ -61,7 +61,7 @@ func (h *API) CheckMove(
 	}
 	res := &apipb.MigrationCheckResponse{Vm: r.Msg.Vm, From: m.Server.Opt.Name, To: r.Msg.To, ExpectedMs: -1}
 	if to == m.ID.NodeID {
-		res.Findings = append(res.Findings, member.CodedFinding(migration.Fault, "machine", catalog.AlreadyOnNode.With(r.Msg.Vm, r.Msg.To)))
+		res.Findings = append(res.Findings, member.Finding(migration.Fault, "machine", catalog.AlreadyOnNode.With(r.Msg.Vm, r.Msg.To)))
 		return connect.NewResponse(res), nil
 	}
 	if r.Msg.FactsAlone {

@@ -92,7 +92,7 @@ func (h *API) Explain(ctx context.Context, r *connect.Request[apipb.ExplainReque
 	}
 	p := cluster.ExplainGroup(s, g, time.Now())
 	why := p.CodedWhy.Or(p.Why)
-	notes := cluster.CodedNotes(s, g, time.Now())
+	notes := cluster.Notes(s, g, time.Now())
 	res := &apipb.ExplainResponse{
 		Group: answer.Group(s, g), Best: p.Name, Why: why.String(), CodedWhy: messagepb.Of(why),
 		Notes: message.Strings(notes), CodedNotes: messagepb.AllOf(notes),
@@ -129,7 +129,7 @@ func (h *API) Plan(ctx context.Context, r *connect.Request[apipb.PlanRequest]) (
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	quorum := m.CodedQuorumWithout(s, lost)
+	quorum := m.QuorumWithout(s, lost)
 	res := &apipb.PlanResponse{Quorum: quorum.String(), CodedQuorum: messagepb.Of(quorum)}
 	res.FailoverWait, res.CodedFailoverWait = messagepb.Split(m.FailoverWait(s, lost))
 	for _, l := range plan {

@@ -115,7 +115,7 @@ func (h *API) ResourceSet(
 	if err := m.CheckAgent(ctx, set); err != nil {
 		return nil, rpcerr.Invalid(catalog.WithCause.Err(r.Msg.Name, err))
 	}
-	notes, err := m.CodedCheckUnit(ctx, set)
+	notes, err := m.CheckUnit(ctx, set)
 	if err != nil {
 		return nil, rpcerr.Refused(catalog.WithCause.Err(r.Msg.Name, err))
 	}

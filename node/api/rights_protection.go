@@ -147,7 +147,7 @@ func (c *tagChecker) ownTrash(ctx context.Context, entries []member.Trashed, all
 
 // checkTrashRestore also writes the entry that it has checked into the request, so that the handler finds no other.
 func (c *tagChecker) checkTrashRestore(ctx context.Context, r *apipb.TrashRestoreRequest) error {
-	entries, _, err := c.m.CodedListTrash(ctx, r.Volume)
+	entries, _, err := c.m.ListTrash(ctx, r.Volume)
 	if err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (c *tagChecker) checkTrashRestore(ctx context.Context, r *apipb.TrashRestor
 func (c *tagChecker) filterStored(ctx context.Context, response any) {
 	switch res := response.(type) {
 	case *apipb.TrashListResponse:
-		entries, _, _ := c.m.CodedListTrash(ctx, "") // it fails only for a named volume
+		entries, _, _ := c.m.ListTrash(ctx, "") // it fails only for a named volume
 		own := map[[2]string]bool{}
 		for _, e := range c.ownTrash(ctx, entries, c.m.Holders(ctx)) {
 			own[[2]string{e.Volume, e.ID}] = true

@@ -100,7 +100,7 @@ func (h *API) TaskCancel(ctx context.Context, r *connect.Request[apipb.TaskReque
 	err = m.Until(ctx, cancelWait, "the task has ended", func(s *pb.State) (bool, error) {
 		t := cluster.TaskByID(s, id)
 		claim = slices.Contains(s.Claims, t)
-		postponed := op == pb.Operation_OPERATION_MERGE && t != nil && !cluster.CodedTaskWaits(s, t).IsZero()
+		postponed := op == pb.Operation_OPERATION_MERGE && t != nil && !cluster.TaskWaits(s, t).IsZero()
 		return t == nil || postponed || t.Outcome != pb.TaskOutcome_TASK_OUTCOME_NONE, nil
 	})
 	if err != nil && claim {
@@ -139,7 +139,7 @@ func taskInfo(s *pb.State, t *pb.Task) *apipb.TaskInfo {
 	case t.CancelledBy != "":
 		info.State = "cancelling"
 	default:
-		reason := cluster.CodedTaskWaits(s, t)
+		reason := cluster.TaskWaits(s, t)
 		info.State = "running"
 		info.Reason, info.CodedReason = reason.String(), messagepb.Of(reason)
 		if info.Reason != "" {

@@ -23,7 +23,7 @@ func (h *API) TrashList(
 	ctx context.Context, r *connect.Request[apipb.TrashListRequest],
 ) (*connect.Response[apipb.TrashListResponse], error) {
 	return byMember(h, func(m *member.Member) (*apipb.TrashListResponse, error) {
-		all, unreadable, err := m.CodedListTrash(ctx, r.Msg.Volume)
+		all, unreadable, err := m.ListTrash(ctx, r.Msg.Volume)
 		keep := m.TrashKeep()
 		out := &apipb.TrashListResponse{KeepMs: keep.Milliseconds(), Unreadable: message.Strings(unreadable)}
 		for _, t := range all {
@@ -38,14 +38,14 @@ func (h *API) TrashEmpty(
 	ctx context.Context, r *connect.Request[apipb.TrashEmptyRequest],
 ) (*connect.Response[apipb.TrashEmptyResponse], error) {
 	return byMember(h, func(m *member.Member) (*apipb.TrashEmptyResponse, error) {
-		all, unreadable, err := m.CodedListTrash(ctx, r.Msg.Volume)
+		all, unreadable, err := m.ListTrash(ctx, r.Msg.Volume)
 		if err != nil {
 			return nil, err
 		}
 		if ids := r.Msg.Entries; len(ids) > 0 {
 			for _, id := range ids {
 				if !slices.ContainsFunc(all, func(t member.Trashed) bool { return strings.EqualFold(t.ID, id) }) {
-					return nil, member.CodedNoTrashEntry(id, unreadable)
+					return nil, member.NoTrashEntry(id, unreadable)
 				}
 			}
 			all, unreadable = slices.DeleteFunc(all, func(t member.Trashed) bool {
@@ -82,7 +82,7 @@ func (h *API) TrashSet(ctx context.Context, r *connect.Request[apipb.TrashSetReq
 		}
 		if keep >= 0 && keep < m.TrashKeep().Milliseconds() && access.CallerOf(ctx).Role != access.Root {
 			return nil,
-				connect.NewError(connect.CodePermissionDenied, catalog.ShortRetentionNeedsRoot.Err(cluster.CodedTrashKeepText(m.TrashKeep())))
+				connect.NewError(connect.CodePermissionDenied, catalog.ShortRetentionNeedsRoot.Err(cluster.TrashKeepText(m.TrashKeep())))
 		}
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_TrashSet{TrashSet: &pb.TrashSet{KeepMs: keep}}})
 		return &apipb.TrashSetResponse{KeepMs: keep}, err

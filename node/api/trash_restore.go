@@ -78,7 +78,7 @@ func (h *API) TrashRestore(
 			err = t.reverted(ctx)
 		}
 		if errors.Is(err, fs.ErrNotExist) && !m.Bin(entry.Volume).Has(entry.ID) {
-			err = member.CodedNoTrashEntry(entry.ID, nil)
+			err = member.NoTrashEntry(entry.ID, nil)
 		}
 		if err == nil && !r.Msg.Check {
 			m.NoteAs(ctx, t.out.Name, catalog.TrashRestored.With(t.out.Name, entry.Entry, entry.Volume, entry.ID))

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
 	"connectrpc.com/connect"
-	"github.com/google/uuid"
 
 	"quorate/cluster/api/apipb"
 	"quorate/internal/catalog"
@@ -44,7 +44,7 @@ func (h *API) Validate(
 		return err
 	}
 	defer done()
-	opt := validate.Options{Portals: portals, Disks: disks, Session: uuid.NewString(), Now: time.Now}
+	opt := validate.Options{Portals: portals, Disks: disks, Session: uuid.New().String(), Now: time.Now}
 	if m := h.current(); m != nil {
 		opt.State = m.DB.Clone()
 	}

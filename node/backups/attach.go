@@ -179,7 +179,7 @@ func (a attachment) run(ctx context.Context, limit time.Duration, attached chan<
 func (a attachment) await(ctx context.Context, limit time.Duration, reset <-chan qmp.Event) (why message.Text) {
 	for over := time.After(limit); ; {
 		changed := a.m.DB.Next()
-		a.m.DB.View(func(s *pb.State) { why = cluster.CodedInterruptsAttachment(s, a.res.Machine) })
+		a.m.DB.View(func(s *pb.State) { why = cluster.InterruptsAttachment(s, a.res.Machine) })
 		if !why.IsZero() {
 			return catalog.NeededBy.With(why)
 		}

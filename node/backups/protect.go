@@ -31,14 +31,10 @@ import (
 // Handlers implement the rpcs of apipb whose names begin with Backup.
 type Handlers struct {
 	member func() (*member.Member, error)
-	// Starter is ignored.
-	//
-	// Deprecated: a restore starts its VM by itself.
-	Starter Starter
 }
 
 // New returns the handlers of a node. joined returns the node's membership, or an error if it has none.
-func New(joined func() (*member.Member, error), _ AddMachine) *Handlers {
+func New(joined func() (*member.Member, error)) *Handlers {
 	return &Handlers{member: joined}
 }
 

@@ -26,5 +26,4 @@ func TestReplacementIsRefusedByTheTable(t *testing.T) {
 	g.Backups = &pb.Backups{Attempt: &pb.BackupAttempt{Job: 3, Target: "nas"}}
 	s.Claims, s.Tasks = nil, map[string]*pb.Tasks{"web": {List: []*pb.Task{{Id: 17, Operation: pb.Operation_OPERATION_BACKUP, Ref: 3}}}}
 	want("during a backup", CheckReplacement(t.Context(), s, "web", "Volume1"), "task cancel 17")
-	want("during a backup, without the database", Replaceable(g, "Volume1"), "the backup of web to nas is in progress")
 }

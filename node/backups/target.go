@@ -217,7 +217,7 @@ func (h *Handlers) BackupTargetAdd(
 	}
 	t.Name = cmp.Or(r.Msg.Name, defaultName(t.Directory))
 	m.DB.View(func(s *pb.State) {
-		err = cluster.CodedCheckNewLabel(s, catalog.NounBackupTarget.With(), t.Name, maps.Keys(s.BackupTargets))
+		err = cluster.CheckNewLabel(s, catalog.NounBackupTarget.With(), t.Name, maps.Keys(s.BackupTargets))
 	})
 	if err != nil {
 		return nil, rpcerr.Invalid(catalog.ChooseAName.Err(err))

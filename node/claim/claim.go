@@ -186,7 +186,7 @@ func (h *Holder) watch(ctx context.Context, id uint64, grant func(), cancel cont
 	for ctx.Err() == nil {
 		next := h.DB.Next()
 		granted, over := false, message.Text{}
-		h.DB.View(func(s *pb.State) { granted, over = cluster.CodedClaimStatus(s, id) })
+		h.DB.View(func(s *pb.State) { granted, over = cluster.ClaimStatus(s, id) })
 		if !over.IsZero() {
 			cancel(connect.NewError(connect.CodeAborted, over.Err()))
 		} else if granted {
@@ -199,11 +199,11 @@ func (h *Holder) watch(ctx context.Context, id uint64, grant func(), cancel cont
 // stillWaits returns nil if a claim is granted, or else an error that names the blocking operation.
 func (h *Holder) stillWaits(c *claim) (err error) {
 	h.DB.View(func(s *pb.State) {
-		if granted, over := cluster.CodedClaimStatus(s, c.id); !over.IsZero() {
+		if granted, over := cluster.ClaimStatus(s, c.id); !over.IsZero() {
 			err = connect.NewError(connect.CodeAborted, over.Err())
 		} else if !granted {
 			t := cluster.TaskByID(s, c.id)
-			err = rpcerr.Refused(catalog.TaskNotGranted.Err(cluster.CodedTaskTitle(t), grantTimeout, cluster.CodedTaskWaits(s, t)))
+			err = rpcerr.Refused(catalog.TaskNotGranted.Err(cluster.TaskTitle(t), grantTimeout, cluster.TaskWaits(s, t)))
 		}
 	})
 	return err

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"time"
+	"uuid"
 
 	"connectrpc.com/connect"
-	"github.com/google/uuid"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"quorate/cluster"
@@ -18,7 +18,7 @@ import (
 
 // Found makes this node the first and only member of a new cluster with the given database format.
 func (n *Node) Found(ctx context.Context, name string, format uint32) error {
-	id := uuid.NewString()
+	id := uuid.New().String()
 	authority, err := trust.NewAuthority(id)
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ func (m *Member) ForAHost(text string) (err error) {
 	ip, bad := netip.ParseAddr(text)
 	m.DB.View(func(s *pb.State) {
 		for _, n := range s.Networks {
-			if why := CodedReserved(n.Subnet, ip); bad == nil && !why.IsZero() {
+			if why := Reserved(n.Subnet, ip); bad == nil && !why.IsZero() {
 				err = rpcerr.Invalid(catalog.ResourceIPReserved.Err(ip, why))
 			}
 		}
@@ -31,12 +31,7 @@ func (m *Member) ForAHost(text string) (err error) {
 
 // Reserved describes the purpose of an address that no host can have on a subnet. It returns "" for a usable
 // address.
-func Reserved(subnet string, ip netip.Addr) string {
-	return CodedReserved(subnet, ip).String()
-}
-
-// CodedReserved is Reserved for texts with codes.
-func CodedReserved(subnet string, ip netip.Addr) message.Text {
+func Reserved(subnet string, ip netip.Addr) message.Text {
 	p, err := netip.ParsePrefix(subnet)
 	// Networks of one or two addresses have no network or broadcast address (RFC 3021, RFC 6164).
 	if err != nil || !p.Contains(ip) || p.Bits() >= ip.BitLen()-1 {

@@ -28,7 +28,7 @@ func TestAddressesThatNoHostCanHave(t *testing.T) {
 		{"2001:db8::/128", "2001:db8::", ""},
 		{"nonsense", "192.168.100.0", ""},
 	} {
-		if got := Reserved(c.subnet, netip.MustParseAddr(c.ip)); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+		if got := Reserved(c.subnet, netip.MustParseAddr(c.ip)).String(); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s on %s: %q, want %q", c.ip, c.subnet, got, c.want)
 		}
 	}

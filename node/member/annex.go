@@ -149,7 +149,7 @@ func (m *Member) settleVolumes(ctx context.Context, folder string, mc *vm.Machin
 
 // trashedAnnex finds the newest entry of an annexed disk that went to the trash with its VM.
 func (m *Member) trashedAnnex(ctx context.Context, d vm.Disk) (entry Trashed, found bool, err error) {
-	all, unreadable, _ := m.CodedListTrash(ctx, m.VolumeOf(d.Path)) // a volume that was removed has no entries
+	all, unreadable, _ := m.ListTrash(ctx, m.VolumeOf(d.Path)) // a volume that was removed has no entries
 	if len(unreadable) > 0 {
 		return entry, false, rpcerr.Refused(catalog.DiskNotRestorableNow.Err(d.Path, unreadable[0]))
 	}

@@ -161,7 +161,7 @@ func (m *Member) SecretFor(by uint64, r *apipb.SecretRequest) ([]byte, error) {
 func (m *Member) MayBeUser(name string) (err error) {
 	m.DB.View(func(s *pb.State) {
 		if s.Accounts[name] == nil { // the name of a directory's user is not a label
-			err = cluster.CodedCheckLabel(s, catalog.NounUser.With(), name)
+			err = cluster.CheckLabel(s, catalog.NounUser.With(), name)
 		}
 	})
 	return err

@@ -121,7 +121,7 @@ func (m *Member) errBusy(ctx context.Context, name string) error {
 	why := message.Text{}
 	m.DB.View(func(s *pb.State) {
 		// A rename conflicts with every operation, so this finds whichever one holds the VM.
-		why = cluster.CodedWaitsFor(s, name, pb.Operation_OPERATION_RENAME, claim.ID(ctx))
+		why = cluster.WaitsFor(s, name, pb.Operation_OPERATION_RENAME, claim.ID(ctx))
 	})
 	if why.IsZero() {
 		why = catalog.ProcessStillBusy.With(name)
@@ -158,7 +158,7 @@ func (m *Member) mayChange(name, folder string, was, next vm.Settings) (err erro
 			return rpcerr.Refused(catalog.MACAddressTaken.Err(other, both))
 		}
 	}
-	if other, shared := m.CodedRunsWithIdentityOf(name, next); other != "" {
+	if other, shared := m.RunsWithIdentityOf(name, next); other != "" {
 		return rpcerr.Refused(catalog.MACAddressRunning.Err(other, shared))
 	}
 	return nil

@@ -200,7 +200,7 @@ func (m *Member) revert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, rev
 			return false, rpcerr.Refused(catalog.RevertedButNotStarted.Err(name, to.Name, g.Status.CodedDetail.Text(g.Status.Detail)))
 		}
 		return g.GetDesire() != pb.Desire_DESIRE_STARTED || g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE ||
-			!cluster.CodedStartHeld(s, g).IsZero(), nil
+			!cluster.StartHeld(s, g).IsZero(), nil
 	})
 	if err != nil && entry != "" {
 		err = catalog.PreviousDisksInTrash.Err(err, entry)

@@ -29,7 +29,7 @@ func (m *Member) UntilClosed(ctx context.Context, name string, still func(*pb.Vo
 		if err := still(v); v == nil || err != nil {
 			return err == nil, err
 		}
-		if why := cluster.CodedNotSavedFor(s, v); !why.IsZero() {
+		if why := cluster.NotSavedFor(s, v); !why.IsZero() {
 			return false, why.Err()
 		}
 		return cluster.IsClosed(s, v) && !v.Removing, nil
@@ -40,7 +40,7 @@ func (m *Member) UntilClosed(ctx context.Context, name string, still func(*pb.Vo
 	waits := message.Text{}
 	m.DB.View(func(s *pb.State) {
 		if v := s.Volumes[name]; v != nil {
-			waits = cluster.CodedClosingWaits(s, v)
+			waits = cluster.ClosingWaits(s, v)
 		}
 	})
 	if !waits.IsZero() {
@@ -50,15 +50,10 @@ func (m *Member) UntilClosed(ctx context.Context, name string, still func(*pb.Vo
 }
 
 // NotSavedFor returns why a VM on a volume that is being closed was not saved.
-func (m *Member) NotSavedFor(volume string) (why string) {
-	return m.CodedNotSavedFor(volume).String()
-}
-
-// CodedNotSavedFor is NotSavedFor for texts with codes.
-func (m *Member) CodedNotSavedFor(volume string) (why message.Text) {
+func (m *Member) NotSavedFor(volume string) (why message.Text) {
 	m.DB.View(func(s *pb.State) {
 		if v := s.Volumes[volume]; v != nil {
-			why = cluster.CodedNotSavedFor(s, v)
+			why = cluster.NotSavedFor(s, v)
 		}
 	})
 	return why

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+	"uuid"
 
 	"connectrpc.com/connect"
-	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"quorate/cluster"
@@ -40,7 +40,7 @@ func (m *Member) AdoptDirectory(ctx context.Context, dir string) (id string, end
 	if err := m.testDirectory(ctx, d, dir); err != nil {
 		return "", nil, rpcerr.Refused(catalog.DirectoryUnfitForVolume.Err(dir, err))
 	}
-	id = uuid.NewString()
+	id = uuid.New().String()
 	if err := d.Mark(ctx, id); err != nil {
 		return "", nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
@@ -63,7 +63,7 @@ func (m *Member) testDirectory(ctx context.Context, d *directory.Directory, dir 
 	if err != nil {
 		return err
 	}
-	name, nonce := uuid.NewString()[:8], uuid.NewString()
+	name, nonce := uuid.New().String()[:8], uuid.New().String()
 	t, err := d.Begin(ctx, name, nonce)
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (m *Member) testDirectory(ctx context.Context, d *directory.Directory, dir 
 	}
 	var faults []error
 	for _, n := range others {
-		if err := m.askDirectory(ctx, t, n, &apipb.AnswerDirectoryRequest{Path: dir, Test: name, Nonce: nonce, Answer: uuid.NewString()},
+		if err := m.askDirectory(ctx, t, n, &apipb.AnswerDirectoryRequest{Path: dir, Test: name, Nonce: nonce, Answer: uuid.New().String()},
 			kind); err != nil {
 			faults = append(faults, catalog.NodeWithCause.Err(n.Name, err))
 		}

@@ -50,7 +50,7 @@ func (m *Member) setUpStorage(ctx context.Context, r *apipb.CreateRequest, tell 
 		}
 	}
 	tell.Say("quorum", "%s: %s", mode, why.String())
-	return m.CodedSetQuorum(ctx, WitnessWish{Mode: mode, Disk: disk, Share: r.Share, Force: r.Force}, why)
+	return m.SetQuorum(ctx, WitnessWish{Mode: mode, Disk: disk, Share: r.Share, Force: r.Force}, why)
 }
 
 // witnessCandidates returns the disks that could be the witness.
@@ -279,12 +279,7 @@ func ReadMode(w WitnessWish) (quorum.Mode, error) {
 }
 
 // SetQuorum changes the quorum mode, and waits until the votes match it.
-func (m *Member) SetQuorum(ctx context.Context, w WitnessWish, why string) error {
-	return m.CodedSetQuorum(ctx, w, message.Plain(why))
-}
-
-// CodedSetQuorum is SetQuorum for texts with codes.
-func (m *Member) CodedSetQuorum(ctx context.Context, w WitnessWish, why message.Text) error {
+func (m *Member) SetQuorum(ctx context.Context, w WitnessWish, why message.Text) error {
 	qm, err := ReadMode(w)
 	if err != nil {
 		return connect.NewError(connect.CodeInvalidArgument, err)

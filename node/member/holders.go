@@ -54,7 +54,7 @@ func (m *Member) Holders(ctx context.Context) Holders {
 			all.add(p.UUID, holder)
 		}
 	})
-	entries, _, _ := m.CodedListTrash(ctx, "") // it fails only for a named volume
+	entries, _, _ := m.ListTrash(ctx, "") // it fails only for a named volume
 	for _, e := range entries {
 		if e.Kind == trash.Deleted {
 			all.add(e.UUID, Holder{Name: e.Machine, Tags: m.TagsIn(ctx, e), Tenure: tenureOfDeleted(e.Entry), Deleted: &e})

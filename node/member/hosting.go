@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 	"time"
+	"uuid"
 
 	"connectrpc.com/connect"
-	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"quorate/cluster"
@@ -92,7 +92,7 @@ func (m *Member) testWitness(ctx context.Context, d *pb.Disk) error {
 		m.Log.Warn("cannot test the reservations of the witness: that needs two nodes", zap.String("disk", d.Name))
 		return nil
 	}
-	if err := validate.Reservations(ctx, members, uuid.NewString(), d.Id); err != nil {
+	if err := validate.Reservations(ctx, members, uuid.New().String(), d.Id); err != nil {
 		return rpcerr.Refused(catalog.DiskUnfitForWitness.Err(d.Name, err))
 	}
 	return nil

@@ -54,13 +54,13 @@ func (m *Member) MoveTarget(name, node string) (to, from uint64, err error) {
 			candidates[i].SetUnfit(catalog.VMCPUModelLacking.With(g.Status.CpuModel, lacks))
 		} else {
 			n := s.Nodes[candidates[i].ID]
-			candidates[i].SetUnfit(cmp.Or(cluster.CodedDevicesLacking(s, g, n), cluster.UplinksLacking(s, g, n)))
+			candidates[i].SetUnfit(cmp.Or(cluster.DevicesLacking(s, g, n), cluster.UplinksLacking(s, g, n)))
 		}
 	}
 	cluster.Wish(s, g, candidates, time.Now())
 	p := resources.Place(cluster.NeedOf(g), candidates)
 	if p.Node == 0 {
-		return 0, 0, rpcerr.Refused(catalog.CannotBeMoved.Err(name, p.CodedExplain()))
+		return 0, 0, rpcerr.Refused(catalog.CannotBeMoved.Err(name, p.Explain()))
 	}
 	return p.Node, g.Owner, nil
 }

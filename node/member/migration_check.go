@@ -28,18 +28,13 @@ func (m *Member) Compare(ctx context.Context, mc agent.Machine, to uint64, res *
 	}
 	found, err := m.Suits(ctx, settings, volume, to)
 	for _, f := range found {
-		res.Findings = append(res.Findings, CodedFinding(f.Severity, f.What, f.CodedText.Or(f.Text)))
+		res.Findings = append(res.Findings, Finding(f.Severity, f.What, f.CodedText.Or(f.Text)))
 	}
 	return err
 }
 
 // Finding builds one finding of a migration check.
-func Finding(s migration.Severity, what, text string) *apipb.MigrationFinding {
-	return CodedFinding(s, what, message.Plain(text))
-}
-
-// CodedFinding is Finding for texts with codes.
-func CodedFinding(s migration.Severity, what string, text message.Text) *apipb.MigrationFinding {
+func Finding(s migration.Severity, what string, text message.Text) *apipb.MigrationFinding {
 	word := "warning"
 	if s == migration.Fault {
 		word = "error"
@@ -58,19 +53,19 @@ func (m *Member) Check(ctx context.Context, mc agent.Machine, to uint64, res *ap
 		volume, port = g.GetVolume(), dst.GetApiPort()
 		ways, opts = agent.MigrationRoutes(s, s.Nodes[m.ID.NodeID], dst), agent.OptionsOf(s, nil)
 		if st := g.GetStatus().GetState(); st != pb.GroupState_GROUP_STATE_ONLINE {
-			res.Findings = append(res.Findings, CodedFinding(migration.Fault,
+			res.Findings = append(res.Findings, Finding(migration.Fault,
 				"machine", catalog.CheckNeedsRunningVM.With(mc.Name(), cluster.GroupStateOf(st))))
 		}
-		if why := cluster.CodedBarred(s, g, to); !why.IsZero() {
+		if why := cluster.Barred(s, g, to); !why.IsZero() {
 			res.Findings = append(res.Findings,
-				CodedFinding(migration.Fault, "policy", catalog.MustNotRunOnNode.With(mc.Name(), dst.GetName(), why)))
+				Finding(migration.Fault, "policy", catalog.MustNotRunOnNode.With(mc.Name(), dst.GetName(), why)))
 		}
 		if why := cluster.UplinkLostByMove(s, g, dst); !why.IsZero() {
 			res.Findings = append(res.Findings,
-				CodedFinding(migration.Fault, "network", catalog.MigrationWouldLoseNetwork.With(mc.Name(), dst.GetName(), why)))
+				Finding(migration.Fault, "network", catalog.MigrationWouldLoseNetwork.With(mc.Name(), dst.GetName(), why)))
 		}
 		if !cluster.Responds(dst) {
-			res.Findings = append(res.Findings, CodedFinding(migration.Fault, "node", catalog.CheckedNodeDown.With(dst.GetName())))
+			res.Findings = append(res.Findings, Finding(migration.Fault, "node", catalog.CheckedNodeDown.With(dst.GetName())))
 		}
 	})
 	settings, err := mc.Now(ctx)
@@ -79,17 +74,17 @@ func (m *Member) Check(ctx context.Context, mc agent.Machine, to uint64, res *ap
 	}
 	found, err := m.Suits(ctx, settings, volume, to)
 	if err != nil {
-		res.Findings = append(res.Findings, CodedFinding(migration.Fault, "path", message.OfError(err)))
+		res.Findings = append(res.Findings, Finding(migration.Fault, "path", message.OfError(err)))
 	}
 	for _, f := range found {
-		res.Findings = append(res.Findings, CodedFinding(f.Severity, f.What, f.CodedText.Or(f.Text)))
+		res.Findings = append(res.Findings, Finding(f.Severity, f.What, f.CodedText.Or(f.Text)))
 	}
-	way, dial, skipped, err := m.CodedFindRoute(ctx, to, port, ways)
+	way, dial, skipped, err := m.FindRoute(ctx, to, port, ways)
 	for _, text := range skipped {
-		res.Findings = append(res.Findings, CodedFinding(migration.Warning, "path", text))
+		res.Findings = append(res.Findings, Finding(migration.Warning, "path", text))
 	}
 	if err != nil {
-		res.Findings = append(res.Findings, CodedFinding(migration.Fault, "path", message.OfError(err)))
+		res.Findings = append(res.Findings, Finding(migration.Fault, "path", message.OfError(err)))
 		return nil
 	}
 	c, seen, why, err := m.CarriageTo(ctx, mc, to, settings.MemoryMiB, true, opts, dial)
@@ -126,7 +121,7 @@ func (m *Member) forecast(
 	still := mon.Version().LosesChanges(kvm)
 	if kvm.Enabled {
 		if res.DirtyRate, err = mon.DirtyRate(ctx, dirtyRatePeriod); errors.Is(err, qmp.ErrNoDirtyRate) {
-			res.Findings = append(res.Findings, CodedFinding(migration.Warning, "machine",
+			res.Findings = append(res.Findings, Finding(migration.Warning, "machine",
 				catalog.DirtyRateUnknown.With(mc.Name())))
 		} else if err != nil {
 			return err
@@ -144,16 +139,16 @@ func (m *Member) forecast(
 	expected := migration.Expected(bytes, rate, res.DirtyRate, pause)
 	if still { // the VM is paused for the whole copy
 		pause = expected
-		res.Findings = append(res.Findings, CodedFinding(migration.Warning, "qemu", catalog.PausedWhileCopied.With(mc.Name(), mon.Version())))
+		res.Findings = append(res.Findings, Finding(migration.Warning, "qemu", catalog.PausedWhileCopied.With(mc.Name(), mon.Version())))
 	}
 	if seen.Link <= 0 {
-		res.Findings = append(res.Findings, CodedFinding(migration.Warning, "path",
+		res.Findings = append(res.Findings, Finding(migration.Warning, "path",
 			catalog.NetworkSpeedUnknown.With()))
 		return nil
 	}
 	if expected < 0 {
 		res.Findings = append(res.Findings,
-			CodedFinding(migration.Warning, "machine", catalog.CopyCannotFinish.With(mc.Name(), res.DirtyRate>>20, rate>>20)))
+			Finding(migration.Warning, "machine", catalog.CopyCannotFinish.With(mc.Name(), res.DirtyRate>>20, rate>>20)))
 		return nil
 	}
 	res.ExpectedMs, res.ExpectedPauseMs = expected.Milliseconds(), pause.Milliseconds()

@@ -99,12 +99,7 @@ func (m *Member) failoversSet(r *apipb.GroupSetRequest, p *pb.GroupPolicy) {
 }
 
 // QuorumWithout returns a warning if losing these nodes at once would lose the quorum, and "" otherwise.
-func (m *Member) QuorumWithout(s *pb.State, lost []uint64) string {
-	return m.CodedQuorumWithout(s, lost).String()
-}
-
-// CodedQuorumWithout is QuorumWithout for texts with codes.
-func (m *Member) CodedQuorumWithout(s *pb.State, lost []uint64) message.Text {
+func (m *Member) QuorumWithout(s *pb.State, lost []uint64) message.Text {
 	now := m.Standing()
 	had := now.Stands()
 	for _, id := range lost {

@@ -43,7 +43,7 @@ func (m *Member) CheckRevert(ctx context.Context, r *apipb.CheckpointRevertReque
 	}
 	out := &apipb.CheckpointRevertCheckResponse{Checkpoint: to.Name, LosesMemory: g.Saved != nil || g.Desire == pb.Desire_DESIRE_STARTED}
 	m.DB.View(func(s *pb.State) {
-		if out.NotKept, out.CodedNotKept = messagepb.Split(cluster.CodedRevertNotKept(s, g.Checkpoints)); out.NotKept == "" {
+		if out.NotKept, out.CodedNotKept = messagepb.Split(cluster.RevertNotKept(s, g.Checkpoints)); out.NotKept == "" {
 			out.TrashKeepMs = cluster.TrashKeep(s).Milliseconds()
 		}
 	})
@@ -104,7 +104,7 @@ func (m *Member) resumeProblems(ctx context.Context, g *pb.Group, to *pb.Checkpo
 	}
 	then.Name = g.Name
 	place := vm.Place{Settings: then, Folder: folder}
-	problems, err := m.CodedStartProblems(ctx, place, to.Memory.By, g.Owner)
+	problems, err := m.StartProblems(ctx, place, to.Memory.By, g.Owner)
 	if err != nil {
 		return nil, catalog.ResumeUnchecked.Err(g.Name, err)
 	}
@@ -135,7 +135,7 @@ func (m *Member) bootProblems(ctx context.Context, g *pb.Group, folder string) (
 	}
 	s.ISO = "" // a VM with checkpoints starts without a missing ISO image
 	place := vm.Place{Settings: s, Folder: folder}
-	more, _ := m.CodedStartProblems(ctx, place, nil, g.Owner) // if the node does not respond, the revert itself reports that
+	more, _ := m.StartProblems(ctx, place, nil, g.Owner) // if the node does not respond, the revert itself reports that
 	return append(problems, more...)
 }
 
@@ -148,5 +148,6 @@ func (m *Member) SharedWithOthers(place vm.Place, self string) (other, shared st
 			return name, shared
 		}
 	}
-	return m.RunsWithIdentityOf(self, place.Settings) // a running process may have different settings than its file
+	other, identity := m.RunsWithIdentityOf(self, place.Settings) // a running process may have different settings than its file
+	return other, identity.String()
 }

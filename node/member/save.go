@@ -109,7 +109,7 @@ func (m *Member) Settle(ctx context.Context, name string) error {
 		if err != nil {
 			bad = []string{fmt.Sprintf("%s does not report its properties: %v", cluster.NodeName(s, id), err)}
 		}
-		if barred := cluster.Barred(s, g, id); barred != "" {
+		if barred := cluster.Barred(s, g, id).String(); barred != "" {
 			bad = append(bad, fmt.Sprintf("it must not run on %s: %s", cluster.NodeName(s, id), barred))
 		}
 		switch {

@@ -3,9 +3,9 @@ package member
 import (
 	"context"
 	"errors"
+	"uuid"
 
 	"connectrpc.com/connect"
-	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"quorate/cluster"
@@ -43,7 +43,7 @@ func (m *Member) prepareShare(ctx context.Context, typed string, cmd *pb.QuorumS
 	}
 	ctx, cancel := context.WithTimeout(ctx, formatTimeout)
 	defer cancel()
-	cmd.WitnessShare = witnessdir.Join(dir, witness.NewFolder("", m.ID.ClusterID, uuid.NewString()[:8]))
+	cmd.WitnessShare = witnessdir.Join(dir, witness.NewFolder("", m.ID.ClusterID, uuid.New().String()[:8]))
 	share := m.Server.Share(cmd.WitnessShare, m.ID.ClusterID)
 	if err := share.Format(ctx, m.Incarnation); err != nil {
 		return nil, rpcerr.Refused(catalog.ShareWitnessFailed.Err(err))

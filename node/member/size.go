@@ -48,10 +48,3 @@ func (m *Member) DiskSizeCheck(volume string) func(size int64) error {
 		return err
 	}
 }
-
-// Fits is CheckDiskSize for a database of the newest format.
-//
-// Deprecated: use CheckDiskSize.
-func Fits(v *pb.Volume, size int64) error {
-	return CheckDiskSize(&pb.State{Cluster: &pb.Cluster{Format: cluster.Format}}, v, size)
-}

@@ -18,17 +18,16 @@ func TestSizesAreChecked(t *testing.T) {
 		got  error
 		want string
 	}{
-		"disk of 8 TiB, old format":          {CheckDiskSize(old, own, 8<<40), ""},
-		"larger disk, old format":            {CheckDiskSize(old, own, 8<<40+1), "cluster upgrade"},
-		"disk of 62 TiB":                     {CheckDiskSize(upgraded, own, 62<<40), ""},
-		"larger disk":                        {CheckDiskSize(upgraded, own, 62<<40+1), "62 TiB"},
-		"disk that no format allows":         {CheckDiskSize(old, own, 100<<40), "62 TiB"},
-		"disk in a directory":                {CheckDiskSize(old, share, 100<<40), ""},
-		"volume of 16 TiB, old format":       {CheckVolumeSize(old, "V", 16<<40), ""},
-		"larger volume, old format":          {CheckVolumeSize(old, "V", 17<<40), "cluster upgrade"},
-		"volume of 64 TiB":                   {CheckVolumeSize(upgraded, "V", 64<<40), ""},
-		"larger volume":                      {CheckVolumeSize(upgraded, "V", 65<<40), "64 TiB"},
-		"disk of 62 TiB by the earlier name": {Fits(own, 62<<40), ""},
+		"disk of 8 TiB, old format":    {CheckDiskSize(old, own, 8<<40), ""},
+		"larger disk, old format":      {CheckDiskSize(old, own, 8<<40+1), "cluster upgrade"},
+		"disk of 62 TiB":               {CheckDiskSize(upgraded, own, 62<<40), ""},
+		"larger disk":                  {CheckDiskSize(upgraded, own, 62<<40+1), "62 TiB"},
+		"disk that no format allows":   {CheckDiskSize(old, own, 100<<40), "62 TiB"},
+		"disk in a directory":          {CheckDiskSize(old, share, 100<<40), ""},
+		"volume of 16 TiB, old format": {CheckVolumeSize(old, "V", 16<<40), ""},
+		"larger volume, old format":    {CheckVolumeSize(old, "V", 17<<40), "cluster upgrade"},
+		"volume of 64 TiB":             {CheckVolumeSize(upgraded, "V", 64<<40), ""},
+		"larger volume":                {CheckVolumeSize(upgraded, "V", 65<<40), "64 TiB"},
 	} {
 		if (c.got == nil) != (c.want == "") || c.got != nil && !strings.Contains(c.got.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, c.got, c.want)

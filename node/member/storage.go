@@ -24,7 +24,7 @@ func (m *Member) CancelStorageMove(ctx context.Context, name string, send func(*
 	if g.StorageMove.GetStep() != pb.StorageStep_STORAGE_STEP_COPYING {
 		return rpcerr.Refused(catalog.NoStorageMove.Err(name))
 	}
-	if _, err := m.Propose(ctx, cluster.CodedStorageFailed(name, g.StorageMove.Id, catalog.AdministratorCancelled.With())); err != nil {
+	if _, err := m.Propose(ctx, cluster.StorageFailed(name, g.StorageMove.Id, catalog.AdministratorCancelled.With())); err != nil {
 		return err
 	}
 	return m.FollowStorageMove(ctx, name, g.StorageMove.Id, send)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -51,13 +50,7 @@ func (t Trashed) Info(keep time.Duration) *apipb.TrashEntry {
 
 // ListTrash returns the entries on one volume, or on all for an empty name, oldest first. unreadable has a
 // message for each volume that is omitted.
-func (m *Member) ListTrash(ctx context.Context, only string) (all []Trashed, unreadable []string, err error) {
-	all, codedUnreadable, err := m.CodedListTrash(ctx, only)
-	return all, message.Strings(codedUnreadable), err
-}
-
-// CodedListTrash is ListTrash for texts with codes.
-func (m *Member) CodedListTrash(ctx context.Context, only string) (all []Trashed, unreadable []message.Text, err error) {
+func (m *Member) ListTrash(ctx context.Context, only string) (all []Trashed, unreadable []message.Text, err error) {
 	states := map[string]string{}
 	m.ViewAfterHandovers(func(s *pb.State) {
 		if only != "" {
@@ -90,7 +83,7 @@ func (m *Member) CodedListTrash(ctx context.Context, only string) (all []Trashed
 
 // FindTrashed returns the entry with an ID, or the only entry of a VM.
 func (m *Member) FindTrashed(ctx context.Context, named, volume string) (Trashed, error) {
-	all, unreadable, err := m.CodedListTrash(ctx, volume)
+	all, unreadable, err := m.ListTrash(ctx, volume)
 	if err != nil {
 		return Trashed{}, err
 	}
@@ -103,7 +96,7 @@ func (m *Member) FindTrashed(ctx context.Context, named, volume string) (Trashed
 	case 1:
 		return found[0], nil
 	case 0:
-		return Trashed{}, CodedNoTrashEntry(named, unreadable)
+		return Trashed{}, NoTrashEntry(named, unreadable)
 	}
 	var choices []message.Text
 	for _, t := range found {
@@ -113,12 +106,7 @@ func (m *Member) FindTrashed(ctx context.Context, named, volume string) (Trashed
 }
 
 // NoTrashEntry is the error for an entry that ListTrash did not find.
-func NoTrashEntry(named string, unreadable []string) error {
-	return CodedNoTrashEntry(named, message.Plains(unreadable))
-}
-
-// CodedNoTrashEntry is NoTrashEntry for texts with codes.
-func CodedNoTrashEntry(named string, unreadable []message.Text) error {
+func NoTrashEntry(named string, unreadable []message.Text) error {
 	text := catalog.NoSuchTrashEntry.With(named)
 	return connect.NewError(connect.CodeNotFound, message.Join(append([]message.Text{text}, unreadable...), "; ").Err())
 }
@@ -127,16 +115,6 @@ func CodedNoTrashEntry(named string, unreadable []message.Text) error {
 func (m *Member) NoteAs(ctx context.Context, subject string, event message.Text) {
 	if _, err := m.Propose(context.WithoutCancel(ctx), notes.Command(subject, event)); err != nil {
 		m.Log.Warn("cannot record an event", zap.Stringer("event", event), zap.Error(err))
-	}
-}
-
-// NoteTrash records an event without a code, in the name of the caller.
-//
-// Deprecated: Use NoteAs.
-func (m *Member) NoteTrash(ctx context.Context, kind, subject, format string, args ...any) {
-	note := &pb.Note{Level: cluster.Info, Kind: kind, Subject: subject, Text: fmt.Sprintf(format, args...)}
-	if _, err := m.Propose(context.WithoutCancel(ctx), &pb.Command{Kind: &pb.Command_Note{Note: note}}); err != nil {
-		m.Log.Warn("cannot record an event", zap.String("event", note.Text), zap.Error(err))
 	}
 }
 
@@ -245,7 +223,7 @@ func (m *Member) DropReverted(ctx context.Context, name string, had *pb.Checkpoi
 	if err != nil {
 		return nil
 	}
-	all, _, _ := m.CodedListTrash(ctx, "") // an entry that is missed here is refused by TrashRestore, and expires
+	all, _, _ := m.ListTrash(ctx, "") // an entry that is missed here is refused by TrashRestore, and expires
 	all = slices.DeleteFunc(all, func(t Trashed) bool {
 		return t.Kind != trash.Reverted || checkpoint.BaseOf(had, t.Entry) == nil || checkpoint.BaseOf(g.Checkpoints, t.Entry) != nil
 	})
@@ -274,7 +252,7 @@ func (m *Member) RestoreReverted(ctx context.Context, t Trashed, name string, ch
 	if base == nil {
 		return "", "", rpcerr.Refused(catalog.BaseCheckpointGone.Err(t.Entry, t.Checkpoint.Name, name))
 	}
-	m.DB.View(func(s *pb.State) { notKept = cluster.RevertNotKept(s, g.Checkpoints) })
+	m.DB.View(func(s *pb.State) { notKept = cluster.RevertNotKept(s, g.Checkpoints).String() })
 	revert := &pb.CheckpointRevert{Group: name, Id: base.Id, WithoutMemory: true, Trash: t.Volume + "/" + t.ID}
 	if check {
 		return "", notKept, m.checkRevert(ctx, g, base, revert)

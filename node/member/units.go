@@ -18,13 +18,7 @@ import (
 
 // CheckUnit refuses a systemd unit that a possible owner of the group lacks or starts by itself. The notes
 // name the nodes that could not be checked.
-func (m *Member) CheckUnit(ctx context.Context, set *pb.ResourceSet) (notes []string, err error) {
-	codedNotes, err := m.CodedCheckUnit(ctx, set)
-	return message.Strings(codedNotes), err
-}
-
-// CodedCheckUnit is CheckUnit for texts with codes.
-func (m *Member) CodedCheckUnit(ctx context.Context, set *pb.ResourceSet) (notes []message.Text, err error) {
+func (m *Member) CheckUnit(ctx context.Context, set *pb.ResourceSet) (notes []message.Text, err error) {
 	next := m.resourceAfter(set)
 	if next == nil || next.Type != resources.TypeService || set.Resource.Settings["unit"] == "" {
 		return nil, nil

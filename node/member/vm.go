@@ -99,24 +99,16 @@ func (m *Member) GroupInfo(name string) (*apipb.GroupInfo, error) {
 	return answer.Group(s, s.Groups[name]), nil
 }
 
-// WantStarted sets the desired state of a VM or resource group to started.
-//
-// Deprecated: use StartPlaced, which can choose the node.
-func (m *Member) WantStarted(ctx context.Context, name string) error {
-	_, err := m.StartPlaced(ctx, &apipb.VmStartRequest{Name: name})
-	return err
-}
-
 // BarredEverywhere refuses to start a VM whose policy bars its current node if no other node can take it.
 // Otherwise the start would wait without a visible reason.
 func (m *Member) BarredEverywhere(name string) (err error) {
 	m.DB.View(func(s *pb.State) {
 		g := s.Groups[name]
-		if g == nil || g.Desire == pb.Desire_DESIRE_STARTED || cluster.CodedBarred(s, g, g.Owner).IsZero() {
+		if g == nil || g.Desire == pb.Desire_DESIRE_STARTED || cluster.Barred(s, g, g.Owner).IsZero() {
 			return
 		}
 		if p := cluster.ExplainGroup(s, g, time.Now()); p.Node == 0 {
-			err = rpcerr.Refused(catalog.CannotStart.Err(name, p.CodedExplain()))
+			err = rpcerr.Refused(catalog.CannotStart.Err(name, p.Explain()))
 		}
 	})
 	return err

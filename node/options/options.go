@@ -17,6 +17,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/host/disk/kernel"
+	"quorate/internal/catalog"
 	"quorate/internal/input/choice"
 	"quorate/internal/input/edited"
 	"quorate/resources/vm"
@@ -129,7 +130,7 @@ func (o *Node) EnsureDefaults() {
 // Validate returns all errors in the settings.
 func (o Node) Validate() error {
 	var errs []error
-	if err := cluster.CheckName("node", o.Name); err != nil {
+	if err := cluster.CheckName(catalog.NounNode.With(), o.Name); err != nil {
 		errs = append(errs, err)
 	}
 	for name, dir := range map[string]string{

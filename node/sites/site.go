@@ -37,7 +37,7 @@ type Sites struct {
 }
 
 // New returns the Sites of a node. joined returns the node's membership, or an error if it has none.
-func New(joined func() (*member.Member, error), _ Machines) *Sites {
+func New(joined func() (*member.Member, error)) *Sites {
 	return &Sites{member: joined, busy: map[string]chan struct{}{}}
 }
 

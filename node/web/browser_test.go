@@ -49,7 +49,7 @@ func pathsOfAllPages(c *Console) (paths []string) {
 // TestPagesAreAccessible runs axe-core on every page and on the steps of a wizard.
 func TestPagesAreAccessible(t *testing.T) {
 	skip.Slow(t) // `make check` runs it
-	axe, err := os.ReadFile("web/node_modules/axe-core/axe.min.js")
+	axe, err := os.ReadFile("tools/node_modules/axe-core/axe.min.js")
 	if err != nil {
 		t.Skip("axe-core is not here; `make check` installs it")
 	}

@@ -15,7 +15,7 @@ import (
 	"quorate/ui/console/kit"
 )
 
-// The first run is not a ui.Wizard: it has several steps that each change something, and there is no cluster whose status a page could
+// The first run is not a kit.Wizard: it has several steps that each change something, and there is no cluster whose status a page could
 // show. It calls the API as root, who has given the claim code.
 
 // setupStep is one page of the first run.

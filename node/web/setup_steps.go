@@ -84,7 +84,7 @@ func ownerFields(q *setupRequest) []kit.Field {
 func prepareOwner(q *setupRequest) (setupWork, error) {
 	name, password := names.Clean(q.in.Get("name")), q.in.Secret("password")
 	newest := &pb.State{Cluster: &pb.Cluster{Format: cluster.Format}}
-	if err := cluster.CodedCheckLabel(newest, catalog.NounUser.With(), name); err != nil {
+	if err := cluster.CheckLabel(newest, catalog.NounUser.With(), name); err != nil {
 		return nil, err
 	}
 	if err := users.CheckNewPassword(password, q.in.Secret("again")); err != nil {
@@ -269,7 +269,7 @@ func prepareCluster(q *setupRequest) (setupWork, error) {
 	default:
 		r.Witness = witness
 	}
-	if err := cluster.CheckName("cluster", r.Name); err != nil {
+	if err := cluster.CheckName(catalog.NounCluster.With(), r.Name); err != nil {
 		return nil, err
 	}
 	return func(ctx context.Context, tell func(i18n.Phrase)) (setupOutcome, error) {

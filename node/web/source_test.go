@@ -19,7 +19,7 @@ import (
 func consoleSources(t *testing.T) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	for _, dir := range []string{".", "internal/*", "internal/pages/*"} {
+	for _, dir := range []string{".", "../../ui/console/*"} {
 		code, _ := filepath.Glob(dir + "/*.go") // the patterns are valid
 		templates, _ := filepath.Glob(dir + "/*.html")
 		for _, path := range slices.Concat(code, templates) {
@@ -89,7 +89,7 @@ func TestEveryTextIsTranslated(t *testing.T) {
 		t.Errorf("found %d texts, want at least 1000", len(used))
 	}
 	for _, l := range i18n.Languages() {
-		path := "internal/i18n/languages/" + l.Tag + ".json"
+		path := "../../ui/console/i18n/languages/" + l.Tag + ".json"
 		var file struct{ Texts map[string]any }
 		if data, err := os.ReadFile(path); err != nil || json.Unmarshal(data, &file) != nil {
 			t.Fatalf("cannot read %s: %v", path, err)
@@ -126,7 +126,7 @@ var ownTables = map[string]string{
 func TestListsArePanels(t *testing.T) {
 	for path, text := range consoleSources(t) {
 		if strings.Contains(text, "<table") && ownTables[filepath.Base(path)] == "" {
-			t.Errorf("%s has a table of its own: use a ui.Panel", path)
+			t.Errorf("%s has a table of its own: use a kit.Panel", path)
 		}
 	}
 }

@@ -120,7 +120,7 @@ var vmPictures = map[string]string{
 // TestVMPagesAreAccessible runs axe-core on the pages of VMs. If SHOTS is set, it also writes screenshots to that directory.
 func TestVMPagesAreAccessible(t *testing.T) {
 	skip.Slow(t)
-	axe, err := os.ReadFile("web/node_modules/axe-core/axe.min.js")
+	axe, err := os.ReadFile("tools/node_modules/axe-core/axe.min.js")
 	if err != nil {
 		t.Skip("axe-core is not here; `make check` installs it")
 	}

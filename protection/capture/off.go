@@ -48,20 +48,13 @@ const (
 // BLK_PERM_WRITE in block/file-posix.c of QEMU).
 const writerLock = 101
 
-// Off is OffBy with qemu-system-x86_64.
-//
-// Deprecated: use OffBy, because QEMU has other names on some systems.
-func Off(disks []OffDisk, files map[string][]byte) protection.Source {
-	return OffBy("qemu-system-x86_64", disks, files)
-}
-
-// OffBy returns the snapshot source for a stopped VM. The caller closes the files afterwards. It takes no
+// Off returns the snapshot source for a stopped VM. The caller closes the files afterwards. It takes no
 // lock, so the VM can start meanwhile; reads then fail with ErrInUse.
 //
 // A guest that has compromised its QEMU may have written a malicious image. So the images are read by a
 // separate QEMU that is isolated like a VM: as an unprivileged user, and without a network. program is the
 // QEMU binary.
-func OffBy(program string, disks []OffDisk, files map[string][]byte) protection.Source {
+func Off(program string, disks []OffDisk, files map[string][]byte) protection.Source {
 	return func(ctx context.Context, _ protection.Base) (protection.Snapshot, error) {
 		s := &off{program: program, moment: protection.Moment{Time: time.Now(), Consistency: protection.Off, Files: files}}
 		if err := s.open(ctx, disks); err != nil {

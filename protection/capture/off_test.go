@@ -27,7 +27,7 @@ func (l *lab) off() protection.Source {
 		}
 		disks = append(disks, disk)
 	}
-	return capture.OffBy("qemu-system-x86_64", disks, map[string][]byte{"settings.yaml": []byte("name: mail")})
+	return capture.Off("qemu-system-x86_64", disks, map[string][]byte{"settings.yaml": []byte("name: mail")})
 }
 
 func TestStoppedVM(t *testing.T) {
@@ -70,7 +70,7 @@ func TestImageOpensNoOtherFile(t *testing.T) {
 		f, err := os.Open(image)
 		must(t, err)
 		t.Cleanup(func() { f.Close() })
-		return capture.OffBy("qemu-system-x86_64", []capture.OffDisk{{Name: "image", Layers: []capture.Layer{{File: f, Format: "qcow2"}}}}, nil)
+		return capture.Off("qemu-system-x86_64", []capture.OffDisk{{Name: "image", Layers: []capture.Layer{{File: f, Format: "qcow2"}}}}, nil)
 	}
 	run(t, "qemu-img", "create", "-f", "qcow2", "-o", "data_file_raw=on,data_file="+secret, image, "1M")
 	must(t, os.Chmod(secret, 0o600))
@@ -101,7 +101,7 @@ func TestThinDiskThatIsOff(t *testing.T) {
 		f, err := os.Open(image)
 		must(t, err)
 		disks := []capture.OffDisk{{Name: "thin", Layers: []capture.Layer{{File: f, Format: format}}}}
-		s, err := capture.OffBy("qemu-system-x86_64", disks, nil)(t.Context(), protection.Base{})
+		s, err := capture.Off("qemu-system-x86_64", disks, nil)(t.Context(), protection.Base{})
 		must(t, err)
 		began := time.Now()
 		got, _, err := s.Disks()[0].Extents(t.Context())

@@ -103,7 +103,8 @@ func TestCleanRemovesOnlyAbandonedUploads(t *testing.T) {
 		aged  string
 		files int
 	}{{partialPrefix + p.ID, 2}, {partialPrefix + p.ID + recordSuffix, 0}} {
-		err := errors.Join(os.Chtimes(filepath.Join(s.Folder, step.aged), old, old), s.Clean())
+		byDate := func(_ string, modified time.Time) time.Duration { return time.Since(modified) }
+		err := errors.Join(os.Chtimes(filepath.Join(s.Folder, step.aged), old, old), s.clean(byDate))
 		if entries, _ := os.ReadDir(s.Folder); err != nil || len(entries) != step.files {
 			t.Errorf("after %s has aged, Clean = %v and leaves %v, want %d files", step.aged, err, entries, step.files)
 		}

@@ -177,13 +177,6 @@ func lock(f *os.File) error {
 	return nil
 }
 
-// Clean is like Sweeper.Clean, but believes the dates of the files.
-//
-// Deprecated: use a Sweeper, which no wrong clock misleads.
-func (s Store) Clean() error {
-	return s.clean(func(_ string, modified time.Time) time.Duration { return time.Since(modified) })
-}
-
 // clean leaves the uploads in progress, which are locked.
 func (s Store) clean(idle idleTime) error {
 	dir, err := s.open()

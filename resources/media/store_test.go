@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
@@ -105,7 +106,7 @@ func TestUnfinishedUploadIsNotSeen(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(s.Folder, unfinished+"OF-BEFORE-A-CRASH"), []byte("dat"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Clean(); err != nil {
+	if err := new(Sweeper).Clean(s, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	if got := entries(t, s); len(got) != 1 || got[0] != goesOn.tmp {

@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"quorate/resources/vm/foreign"
 	"quorate/resources/vm/vmsetting"
@@ -30,8 +29,8 @@ func Adopt(m foreign.Machine) (Settings, []string) {
 	if len(m.Description) > vmsetting.MaxDescription {
 		left = append(left, fmt.Sprintf("the end of its description: at most %d bytes are kept", vmsetting.MaxDescription))
 	}
-	if id, err := uuid.Parse(m.UUID); err != nil || id == uuid.Nil || id.String() != m.UUID {
-		s.UUID = uuid.NewString()
+	if id, err := uuid.Parse(m.UUID); err != nil || id == uuid.Nil() || id.String() != m.UUID {
+		s.UUID = uuid.New().String()
 	}
 	if m.UEFI {
 		s.Firmware = UEFI

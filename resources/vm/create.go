@@ -9,8 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/sys/unix"
 
 	"quorate/host/files/beneath"
@@ -75,7 +75,7 @@ func (s Spec) seeded(out Settings) Settings {
 // settings makes the settings from a spec; the size of the disk is not set yet.
 func (s Spec) settings() Settings {
 	out := Settings{
-		Name: s.Name, UUID: uuid.NewString(), MachineType: s.MachineType, MemoryMiB: s.MemoryMiB, CPUs: s.CPUs,
+		Name: s.Name, UUID: uuid.New().String(), MachineType: s.MachineType, MemoryMiB: s.MemoryMiB, CPUs: s.CPUs,
 		CPUModel: s.CPUModel, ISO: s.ISO,
 		Disks: []Disk{{Path: "disk0.raw", Format: "raw", Size: DiskSize(s.DiskSize)}},
 	}

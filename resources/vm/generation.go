@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"uuid"
 
-	"github.com/google/uuid"
 	"go.yaml.in/yaml/v4"
 
 	"quorate/host/files/durable"
@@ -23,7 +23,7 @@ import (
 func renewGeneration(fields *yaml.Node) {
 	for i := 0; i+1 < len(fields.Content); i += 2 {
 		if value := fields.Content[i+1]; fields.Content[i].Value == "generation_id" && value.Value != "" && value.ShortTag() != "!!null" {
-			value.SetString(uuid.NewString())
+			value.SetString(uuid.New().String())
 		}
 	}
 }
@@ -69,7 +69,7 @@ func generationFor(ctx context.Context, folder, path, saved string) (string, err
 	case filepath.Dir(path) != filepath.Join(folder, CheckpointFolder):
 		return cmp.Or(now.GenerationID, saved), nil // a saved VM resumes even if its settings cannot be read
 	case err == nil && (now.GenerationID == "" || now.GenerationID == saved): // the settings were edited by hand
-		return uuid.NewString(), nil
+		return uuid.New().String(), nil
 	}
 	return now.GenerationID, err
 }

@@ -3,13 +3,12 @@ package vm
 import (
 	"cmp"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // WithNewDevices returns the settings with the devices that new VMs get from database format 16 on.
 func (s Settings) WithNewDevices() Settings {
-	s.GenerationID, s.Tablet = cmp.Or(s.GenerationID, uuid.NewString()), true
+	s.GenerationID, s.Tablet = cmp.Or(s.GenerationID, uuid.New().String()), true
 	return s
 }
 

@@ -6,8 +6,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"go.yaml.in/yaml/v4"
 )
 
@@ -72,7 +72,7 @@ func renew(fields *yaml.Node, name string) {
 		case "name":
 			value.SetString(name)
 		case "uuid":
-			value.SetString(uuid.NewString())
+			value.SetString(uuid.New().String())
 		case "networks":
 			renewCards(value)
 		}

@@ -5,8 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // copied is a VM's directory as an administrator would copy it: the settings file is renamed after the new
@@ -49,7 +48,7 @@ func TestCopyIsAnotherMachine(t *testing.T) {
 	if got := copy.Shares(original); got != "the UUID "+s.UUID {
 		t.Errorf("Shares = %q, want the UUID", got)
 	}
-	copy.UUID = uuid.NewString()
+	copy.UUID = uuid.New().String()
 	copy.Networks[0].MAC = strings.ToUpper(copy.Networks[0].MAC)
 	if got := copy.Shares(original); got != "the MAC address "+s.Networks[0].MAC {
 		t.Errorf("Shares = %q, want the MAC address", got)

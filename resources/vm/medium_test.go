@@ -8,10 +8,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"uuid"
 
 	"quorate/host/qemu/qmp"
-
-	"github.com/google/uuid"
 )
 
 // lockedDrive is a drive that the guest unlocks after the given number of polls, or never if that is 0.
@@ -145,7 +144,7 @@ func TestISOIsSetInTheSettings(t *testing.T) {
 func TestOnlyBootDeviceCannotBeEjected(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "live")
 	text, err := Settings{
-		Name: "live", UUID: uuid.NewString(), MachineType: DefaultMachineType, CPUModel: DefaultCPUModel, MemoryMiB: 64, CPUs: 1,
+		Name: "live", UUID: uuid.New().String(), MachineType: DefaultMachineType, CPUModel: DefaultCPUModel, MemoryMiB: 64, CPUs: 1,
 		ISO: "/srv/live.iso",
 	}.Encode()
 	if err := errors.Join(err, os.Mkdir(folder, 0o700), os.WriteFile(SettingsPath(folder), text, 0o600)); err != nil {

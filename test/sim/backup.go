@@ -103,7 +103,7 @@ func (c *backupCheck) applied(s *pb.State) {
 	for _, g := range s.Groups {
 		jobs := targetJobs(g)
 		for _, j := range jobs {
-			waits := cluster.BackupWaits(s, g) + cluster.BackupWaitsForPeer(s, g, j)
+			waits := cluster.BackupWaits(s, g).String() + cluster.BackupWaitsForPeer(s, g, j).String()
 			if _, known := c.queued[j.Id]; !known || waits != "" || jobs[0].NotBeforeMs != 0 {
 				c.queued[j.Id] = c.w.e.now
 			}

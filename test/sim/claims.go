@@ -149,6 +149,6 @@ func (a *admin) cancelTask(c *clusterd) {
 	if len(tasks) > 0 {
 		t := tasks[a.w.e.rand.IntN(len(tasks))]
 		cancel := &pb.TaskCancel{Id: t.Id, Force: a.w.e.chance(2)}
-		a.proposeAndLog(c, "cancels "+cluster.TaskTitle(t), &pb.Command{Kind: &pb.Command_TaskCancel{TaskCancel: cancel}})
+		a.proposeAndLog(c, "cancels "+cluster.TaskTitle(t).String(), &pb.Command{Kind: &pb.Command_TaskCancel{TaskCancel: cancel}})
 	}
 }

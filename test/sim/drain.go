@@ -134,7 +134,7 @@ func (c *drainCheck) recordDesires(incarnation uint64, s *pb.State, cmd *pb.Comm
 func (c *drainCheck) left(s *pb.State) string {
 	for _, id := range sorted(s.Nodes) {
 		if d := s.Nodes[id].Drain; d != nil && d.DoneMs == 0 && d.Waits == "" &&
-			!strings.HasPrefix(cluster.UpdateWaits(s), s.Nodes[id].Name+" ") {
+			!strings.HasPrefix(cluster.UpdateWaits(s).String(), s.Nodes[id].Name+" ") {
 			return fmt.Sprintf("the drain of %s is incomplete without a reported reason: %v", s.Nodes[id].Name, d)
 		}
 	}

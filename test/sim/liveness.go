@@ -177,7 +177,7 @@ func neededForItsPolicy(s *pb.State, n *pb.Node) bool {
 	for _, g := range s.Groups {
 		others := false
 		for id, o := range s.Nodes {
-			others = others || id != n.Id && o.State == pb.NodeState_NODE_STATE_UP && o.Drain == nil && cluster.Barred(s, g, id) == ""
+			others = others || id != n.Id && o.State == pb.NodeState_NODE_STATE_UP && o.Drain == nil && cluster.Barred(s, g, id).String() == ""
 		}
 		if g.Owner == n.Id && !others {
 			return true

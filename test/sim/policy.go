@@ -160,7 +160,7 @@ func (c *policyCheck) parted(s *pb.State) string {
 	for _, name := range sorted(s.Affinities) {
 		if a := s.Affinities[name]; a.Hard && a.Kind == pb.AffinityKind_AFFINITY_KIND_TOGETHER {
 			waits := slices.ContainsFunc(a.Groups, func(name string) bool { return c.excused(s, s.Groups[name]) })
-			if where := cluster.Broken(s, a); where != "" && !waits {
+			if where := cluster.Broken(s, a).String(); where != "" && !waits {
 				return fmt.Sprintf("the rule %s is not kept: %s", name, where)
 			}
 			c.w.done.Together++
@@ -175,7 +175,7 @@ func (c *policyCheck) excused(s *pb.State, g *pb.Group) bool {
 		return false
 	}
 	for id, n := range s.Nodes {
-		if n.State == pb.NodeState_NODE_STATE_UP && n.Drain == nil && !n.Leaving && cluster.Barred(s, g, id) == "" {
+		if n.State == pb.NodeState_NODE_STATE_UP && n.Drain == nil && !n.Leaving && cluster.Barred(s, g, id).String() == "" {
 			return false
 		}
 	}
@@ -234,7 +234,7 @@ func (a *admin) rule(c *clusterd, g string) {
 			}
 		}
 	}
-	a.proposeAndLog(c, fmt.Sprintf("sets the rule %s: %s", name, cluster.DescribeAffinity(rule)),
+	a.proposeAndLog(c, fmt.Sprintf("sets the rule %s: %s", name, cluster.DescribeAffinity(rule).String()),
 		&pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: rule}}})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 	"quorate/resources/vm"
 )
 
@@ -225,7 +226,7 @@ func (h *handle) EndMirror(_ context.Context, move uint64, lives string) error {
 // storage starts or cancels a storage move of a VM.
 func (a *admin) storage(c *clusterd, g string) {
 	if mv := c.db.State().Groups[g].GetStorageMove(); mv.GetStep() == pb.StorageStep_STORAGE_STEP_COPYING && a.w.e.chance(3) {
-		a.proposeAndLog(c, "gives up the move of "+g+" to "+mv.To, cluster.StorageFailed(g, mv.Id, "the administrator gave it up"))
+		a.proposeAndLog(c, "gives up the move of "+g+" to "+mv.To, cluster.StorageFailed(g, mv.Id, message.Plain("the administrator gave it up")))
 		return
 	}
 	to := a.w.volumes[a.w.e.rand.IntN(len(a.w.volumes))].name

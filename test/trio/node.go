@@ -34,7 +34,7 @@ type Node struct {
 	Name string
 
 	c        *Cluster
-	opt      clusterd.Options
+	opt      options.Node
 	clusterd *clusterd.Node     // nil while clusterd is stopped
 	unplug   context.CancelFunc // stops noded and the VMs; nil if the server is off
 	cut      atomic.Bool        // noded cannot reach any node
@@ -57,7 +57,7 @@ func (c *Cluster) server(i int, dir string) *Node {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	n.opt = clusterd.Options{
+	n.opt = options.Node{
 		Name: n.Name, StateDir: filepath.Join(dir, "state"), RunDir: run, EtcDir: filepath.Join(dir, "etc"), StorageDir: c.dir,
 		Listen: fmt.Sprintf("%s:%d", host, port.Reserve(c.t)), KeeperPort: port.Reserve(c.t), GossipPort: port.Reserve(c.t),
 		Addresses: []*pb.NodeAddress{{Network: "127.0.0.0/8", Host: host}}, MachineID: filepath.Join(dir, "machine-id"),

@@ -149,7 +149,7 @@ func (j *judging) vms() {
 }
 
 func (j *judging) lacking(g *pb.Group, n *pb.Node) message.Text {
-	return cmp.Or(cluster.CodedDevicesLacking(j.s, g, n), evidence.Lacking(g, n))
+	return cmp.Or(cluster.DevicesLacking(j.s, g, n), evidence.Lacking(g, n))
 }
 
 // lackedByAll returns what the first node lacks for a VM, if every node lacks something.
@@ -208,7 +208,7 @@ func (j *judging) networks() {
 			if bridges == nil {
 				continue
 			}
-			if _, why := cluster.CodedNetworkAt(j.s, n, bridges, network.Name); !why.IsZero() {
+			if _, why := cluster.NetworkAt(j.s, n, bridges, network.Name); !why.IsZero() {
 				j.add(catalog.VMNetworkLacking, network.Name, why)
 				break
 			}

@@ -3,8 +3,7 @@ package vhd
 import (
 	"encoding/binary"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // This file reads VHD, the format up to Windows Server 2008 R2. The titles in quotes are sections of Microsoft's Virtual Hard Disk Image

@@ -14,8 +14,7 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf16"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 const (

@@ -5,8 +5,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // The numbers of sections in the files vhdx*.go are those of [MS-VHDX], revision 8.0.
@@ -50,10 +49,10 @@ func (f *File) openVHDX() error {
 	logID := guidAt(header[48:])
 	logVersion := little.Uint16(header[64:])
 	log := Extent{bounded(little.Uint64(header[72:])), int64(little.Uint32(header[68:]))}
-	if version := little.Uint16(header[66:]); version != 1 || logID != uuid.Nil && logVersion != 0 {
+	if version := little.Uint16(header[66:]); version != 1 || logID != uuid.Nil() && logVersion != 0 {
 		return damaged("version %d with a log of version %d is unknown", version, logVersion)
 	}
-	if logID != uuid.Nil {
+	if logID != uuid.Nil() {
 		if err := f.replay(log, logID); err != nil {
 			return err
 		}

@@ -3,8 +3,7 @@ package vhd
 import (
 	"io"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // The layout of a log entry (2.3.1).

@@ -2,8 +2,7 @@ package vhd
 
 import (
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // The known items (2.6.2), and the only type of parent locator (2.6.2.6.3).
@@ -112,7 +111,7 @@ func (f *File) parseLocator(item []byte) error {
 		f.parentIDs = append(f.parentIDs, id)
 	}
 	// A merge sets the second ID (note 12 of appendix A). Otherwise Hyper-V writes zeros.
-	if id, err := uuid.Parse(values["parent_linkage2"]); err == nil && id != uuid.Nil {
+	if id, err := uuid.Parse(values["parent_linkage2"]); err == nil && id != uuid.Nil() {
 		f.parentIDs = append(f.parentIDs, id)
 	}
 	for _, key := range []string{"relative_path", "volume_path", "absolute_win32_path"} {

@@ -129,7 +129,7 @@ func (i Interface) add(addr netip.Addr, bits, flags int) (missing bool, err erro
 	}
 	a := &netlink.Addr{IPNet: &net.IPNet{IP: addr.AsSlice(), Mask: net.CIDRMask(bits, addr.BitLen())}}
 	if addr.Is6() {
-		// Deprecated: the kernel does not use it as a source address by itself.
+		// The kernel does not use a deprecated address as a source address by itself.
 		a.Flags, a.ValidLft = flags|unix.IFA_F_NOPREFIXROUTE, math.MaxUint32
 	}
 	err = netlink.AddrAdd(link, a)

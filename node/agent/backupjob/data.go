@@ -86,7 +86,7 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 	if err != nil {
 		return nil, err
 	}
-	source := capture.OffBy(s.Host.Program(), files.disks, files.small)
+	source := capture.Off(s.Host.Program(), files.disks, files.small)
 	if !job.Off {
 		source = running(mc, job, files)
 	}

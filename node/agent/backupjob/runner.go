@@ -203,7 +203,7 @@ func (r *Runner) emitEvent(ctx context.Context, machine string, event message.Te
 func (r *Runner) describe(act cluster.RunBackup, number uint64) (job Job, err error) {
 	r.DB.View(func(s *pb.State) {
 		g := s.Groups[act.Group]
-		if why := cluster.CodedBackupInterrupted(g, number); !why.IsZero() {
+		if why := cluster.BackupInterrupted(g, number); !why.IsZero() {
 			err = why.Err()
 			return
 		}
@@ -236,9 +236,9 @@ func AddedAt(g *pb.Group) time.Time {
 func (r *Runner) interrupted(job Job, number uint64) (err error) {
 	r.DB.View(func(s *pb.State) {
 		g := s.Groups[job.Machine]
-		why := cluster.CodedBackupInterrupted(g, number)
+		why := cluster.BackupInterrupted(g, number)
 		if job.Peer == nil {
-			why = cmp.Or(why, cluster.CodedStaleCopy(s, g))
+			why = cmp.Or(why, cluster.StaleCopy(s, g))
 		}
 		if !why.IsZero() {
 			err = why.Err()

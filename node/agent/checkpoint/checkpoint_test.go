@@ -13,6 +13,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 	"quorate/node/agent/checkpoint"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
@@ -180,7 +181,7 @@ func TestMergeYieldsToMigration(t *testing.T) {
 		t.Fatalf("checkpoints = %v, want one checkpoint, no work in progress and no fault", g.Checkpoints)
 	}
 	r.before, r.worker.Folders = nil, folders
-	r.commit(cluster.EndSave(name, g.Saving.Id, "it is not needed"))
+	r.commit(cluster.EndSave(name, g.Saving.Id, message.Plain("it is not needed")))
 	r.settle()
 	r.check()
 }

@@ -54,7 +54,7 @@ func (h Handlers) EstateSourceAdd(
 		}
 		set.Name = names.Clean(cmp.Or(r.Msg.Name, server))
 		m.DB.View(func(s *pb.State) {
-			err = cluster.CodedCheckNewLabel(s, catalog.NounSource.With(), set.Name, maps.Keys(s.EstateSources))
+			err = cluster.CheckNewLabel(s, catalog.NounSource.With(), set.Name, maps.Keys(s.EstateSources))
 		})
 		if err != nil {
 			return nil, rpcerr.Invalid(catalog.ChooseAName.Err(err))

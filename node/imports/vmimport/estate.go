@@ -2,8 +2,7 @@ package vmimport
 
 import (
 	"context"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"quorate/cluster/api/apipb"
 	"quorate/node/claim"
@@ -38,7 +37,7 @@ func RunForEstate(ctx context.Context, m *member.Member, r *apipb.VmImportReques
 		src.images[i].Bandwidth = o.Bandwidth
 	}
 	if o.NewIdentity {
-		src.settings.UUID = uuid.NewString()
+		src.settings.UUID = uuid.New().String()
 		for i := range src.settings.Networks {
 			src.settings.Networks[i].MAC = ""
 		}

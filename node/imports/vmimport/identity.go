@@ -3,8 +3,7 @@ package vmimport
 import (
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"quorate/cluster/api/apipb"
 	"quorate/internal/catalog"
@@ -26,7 +25,7 @@ func overrideUUID(m *foreign.Machine, text string) error {
 		return nil
 	case isNew(text):
 		m.UUID = ""
-	case err != nil, id == uuid.Nil:
+	case err != nil, id == uuid.Nil():
 		return catalog.ImportUUIDInvalid.Err(text)
 	default:
 		m.UUID = id.String()

@@ -36,7 +36,7 @@ func (r *run) checkSpareCapacity() {
 	s.Cluster.Placement.Reserve = 1
 	var faults []string
 	for _, x := range cluster.ShortagesNow(s, r.opt.Now()) {
-		faults = append(faults, cluster.DescribeShortage(s, x))
+		faults = append(faults, cluster.DescribeShortage(s, x).String())
 	}
 	c.Result, c.Text = grade(Warning, faults, "if any one node fails, the others have room for its machines and groups")
 	r.add(c)

@@ -140,9 +140,9 @@ func (r standby) checkNodes(s *pb.State, settings vm.Settings) error {
 	placement := cluster.ExplainGroup(s, g, time.Now())
 	node := s.Nodes[placement.Node]
 	if node == nil {
-		return placement.CodedExplain().Err()
+		return placement.Explain().Err()
 	}
-	if lacks := cluster.CodedDevicesLacking(s, g, node); !lacks.IsZero() {
+	if lacks := cluster.DevicesLacking(s, g, node); !lacks.IsZero() {
 		return lacks.Err()
 	}
 	types := node.Facts.GetMachineTypes()

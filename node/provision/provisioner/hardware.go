@@ -47,7 +47,7 @@ func HardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
 func CheckEmulated(s *pb.State, needs []string) error {
 	g := &pb.Group{Cards: &pb.Cards{Hardware: needs}}
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
-		if lacks := cluster.CodedDevicesLacking(s, g, s.Nodes[id]); !lacks.IsZero() {
+		if lacks := cluster.DevicesLacking(s, g, s.Nodes[id]); !lacks.IsZero() {
 			return connect.NewError(connect.CodeFailedPrecondition, lacks.Err())
 		}
 	}

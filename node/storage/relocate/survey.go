@@ -164,7 +164,7 @@ func (d *Drain) vmMover(r VM) func(context.Context, func(int64)) error {
 		})
 		if err != nil && move != 0 && d.m.Claims.Cancelled(ctx) {
 			// It is refused if the move has switched or ended.
-			_, _ = d.m.Propose(context.WithoutCancel(ctx), cluster.CodedStorageFailed(r.Name, move, catalog.AdministratorCancelled.With()))
+			_, _ = d.m.Propose(context.WithoutCancel(ctx), cluster.StorageFailed(r.Name, move, catalog.AdministratorCancelled.With()))
 		}
 		return err
 	}

@@ -94,7 +94,7 @@ func copyEntry(ctx context.Context, from, to trash.Bin, e trash.Entry, pace tree
 
 // replaceInTrash gives the deleted VMs of all volumes the new path of a file, so that they are whole when they are restored.
 func (d *Drain) replaceInTrash(ctx context.Context, path, moved string) error {
-	entries, unreadable, err := d.m.CodedListTrash(ctx, "")
+	entries, unreadable, err := d.m.ListTrash(ctx, "")
 	if err != nil {
 		return err
 	} else if len(unreadable) > 0 {

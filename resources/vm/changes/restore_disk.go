@@ -6,8 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"quorate/host/files/durable"
 	"quorate/internal/catalog"
@@ -104,7 +103,7 @@ func (c RestoreDisk) settings(was vm.Settings, old vm.Disk, replaces bool, path 
 		}
 	}
 	if next.GenerationID != "" {
-		next.GenerationID = uuid.NewString()
+		next.GenerationID = uuid.New().String()
 	}
 	return next, nil
 }

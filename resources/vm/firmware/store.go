@@ -7,8 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"unicode/utf16"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // The layout of OVMF's file of UEFI variables: a firmware volume header (PI specification, volume 3,

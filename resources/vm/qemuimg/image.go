@@ -228,26 +228,3 @@ func (s *Source) unchanged() error {
 	}
 	return nil
 }
-
-// CopySparse copies all of src, leaving out blocks of zeros.
-//
-// Deprecated: it reads every hole. Source.CopyTo skips them.
-func CopySparse(ctx context.Context, dst *os.File, src io.Reader) error {
-	buf := make([]byte, copyBuffer)
-	for off := int64(0); ; {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		n, err := io.ReadFull(src, buf)
-		if err := sparse.WriteAt(dst, buf[:n], off); err != nil {
-			return err
-		}
-		off += int64(n)
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return dst.Truncate(off)
-		}
-		if err != nil {
-			return err
-		}
-	}
-}

@@ -19,8 +19,7 @@ import (
 	"slices"
 	"testing"
 	"unicode/utf16"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"quorate/host/files/sparse"
 )

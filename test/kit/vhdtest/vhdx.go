@@ -7,8 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // Where a VHDX of this package has its structures.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"quorate/cluster"
+	"quorate/internal/catalog"
 )
 
 // hostName matches the names that systemd does not alter when it reads /etc/hostname (hostname(5), Description).
@@ -19,7 +20,7 @@ func CheckName(name string) error {
 	if first, _, _ := strings.Cut(name, "."); strings.EqualFold(first, "localhost") {
 		return fmt.Errorf("%.70q means every computer: choose a name such as node1", name)
 	}
-	return cluster.CheckName("node", name)
+	return cluster.CheckName(catalog.NounNode.With(), name)
 }
 
 // Name returns the saved name.
