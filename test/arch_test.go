@@ -1,3 +1,5 @@
+//quorate:tests computing
+
 package test
 
 import (

@@ -98,7 +98,7 @@ func dialIn(ctx context.Context, namespace netns.NsHandle, address string) (net.
 func startGlewlwyd(t *testing.T) *glewlwyd {
 	root := os.Getenv("QUORATE_PROVIDER_ROOT")
 	if root == "" {
-		skip.OnRequest(t, "run `make test-real-provider`")
+		skip.OnRequest(t, "run `make soak SUITE=real-provider`")
 	}
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: glewlwydAddress})
 	routes := http.NewServeMux()

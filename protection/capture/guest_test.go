@@ -1,3 +1,5 @@
+//quorate:tests drivers
+
 package capture_test
 
 import (

@@ -15,7 +15,7 @@ import (
 // TestRole creates a cluster of two servers, and then changes the inventory as an administrator would.
 func TestRole(t *testing.T) {
 	if os.Getenv(wantedEnv) == "" {
-		skip.OnRequest(t, "set %s=1 (make test-ansible) to run the Ansible role on the lab: it takes minutes", wantedEnv)
+		skip.OnRequest(t, "set %s=1 (make soak SUITE=ansible) to run the Ansible role on the lab: it takes minutes", wantedEnv)
 	}
 	p := raise(t)
 	old, newer := packages(t, p.dir)

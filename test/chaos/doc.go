@@ -1,5 +1,5 @@
 // Package chaos runs the real daemons under random commands from several concurrent administrators, with
-// Ctrl-C and faults. After each round it checks that nothing was lost, leaked or stuck. `make chaos` runs it,
+// Ctrl-C and faults. After each round it checks that nothing was lost, leaked or stuck. `make soak SUITE=chaos` runs it,
 // and `make test` includes a short run.
 //
 // Only its own tests call it, and it accesses the product only through the command line and files. A seed

@@ -1,7 +1,7 @@
 // Command cover merges the profiles of several `go test -coverprofile` runs, prints each package's statement
 // coverage, and fails if one is below the limit. With -missing it also lists the uncovered lines.
 //
-// `make cover` uses it.
+// `make soak SUITE=cover` uses it.
 package main
 
 import (

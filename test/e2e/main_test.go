@@ -1,3 +1,5 @@
+//quorate:tests lab
+
 // Package e2e has black-box tests of normal administration on a lab. Failures are tested in test/scenarios.
 package e2e
 

@@ -62,7 +62,7 @@ func awaitCause(t *testing.T, s *stage.Stage, vm, kind string) slowness {
 func slownessLab(t *testing.T) *stage.Stage {
 	t.Helper()
 	if os.Getenv("QUORATE_SLOWNESS") == "" {
-		skip.OnRequest(t, "`make test-slowness` runs it")
+		skip.OnRequest(t, "`make soak SUITE=slowness` runs it")
 	}
 	s := stage.Raise(t, 2)
 	s.Create()

@@ -42,7 +42,7 @@ exec chroot "$1" /main-job.sh`
 // runs the main use case there, outside of any checkout.
 func TestInFreshDebian(t *testing.T) {
 	if os.Getenv(freshEnv) == "" {
-		skip.OnRequest(t, "set %s=1 (make test-package) to install the package in a new Debian, which is downloaded", freshEnv)
+		skip.OnRequest(t, "set %s=1 (make soak SUITE=package) to install the package in a new Debian, which is downloaded", freshEnv)
 	}
 	dir := t.TempDir()
 	checkout, root := filepath.Join(dir, "quorate"), filepath.Join(dir, "root")

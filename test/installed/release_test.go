@@ -19,7 +19,7 @@ const releaseEnv = "QUORATE_RELEASE"
 // compared as a whole, because each has Debian's packages of its moment.
 func TestRelease(t *testing.T) {
 	if os.Getenv(releaseEnv) == "" {
-		skip.OnRequest(t, "run `make test-release`")
+		skip.OnRequest(t, "run `make soak SUITE=reproducible`")
 	}
 	key := filepath.Join(t.TempDir(), "key")
 	output(t, "openssl", "genpkey", "-algorithm", "ed25519", "-out", key)

@@ -32,7 +32,7 @@ func TestOverNFS(t *testing.T) {
 		return
 	}
 	if os.Getenv(outsideEnv) == "" {
-		skip.OnRequest(t, "set %s=1 (make test-nfs) to try NFS in a QEMU VM; it downloads Debian's cloud kernel", outsideEnv)
+		skip.OnRequest(t, "set %s=1 (make soak SUITE=nfs) to try NFS in a QEMU VM; it downloads Debian's cloud kernel", outsideEnv)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), bootLimit)
 	defer cancel()

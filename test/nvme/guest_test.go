@@ -54,7 +54,7 @@ func inside(t *testing.T, parameters string, programs ...string) bool {
 		return true
 	}
 	if os.Getenv(outsideEnv) == "" {
-		skip.OnRequest(t, "set %s=1 (make test-nvme) to try NVMe over Fabrics in a QEMU VM; it downloads a kernel of Debian's", outsideEnv)
+		skip.OnRequest(t, "set %s=1 (make soak SUITE=nvme) to try NVMe over Fabrics in a QEMU VM; it downloads a kernel of Debian's", outsideEnv)
 	}
 	must(t, minivm.Missing())
 	ctx, cancel := context.WithTimeout(t.Context(), bootLimit)

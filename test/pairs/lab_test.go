@@ -1,3 +1,5 @@
+//quorate:tests drivers
+
 package pairs
 
 import (
@@ -43,7 +45,7 @@ func TestMain(m *testing.M) {
 func requireLab(t *testing.T) {
 	t.Helper()
 	if os.Getenv("QUORATE_PAIRS") == "" {
-		skip.OnRequest(t, "run `make test-pairs` or `make test-states`")
+		skip.OnRequest(t, "run `make soak SUITE=pairs` or `make soak SUITE=states`")
 	}
 }
 

@@ -1,3 +1,5 @@
+//quorate:tests drivers
+
 // Package released checks that programs which use a release's Go client still compile. test/e2e checks the
 // programs and the stored data of the releases.
 package released

@@ -1,5 +1,7 @@
+//quorate:tests lab
+
 // Package scenarios injects realistic failures into a lab cluster with a running VM, and logs each step.
-// `make scenarios RUN=name` runs one scenario, and `make scenarios` all of them.
+// `make soak SUITE=scenarios RUN=name` runs one scenario, and `make soak SUITE=scenarios` all of them.
 //
 // Each scenario starts and ends with a healthy cluster. After a sequence of scenarios, the VM's disk is
 // compared with its acknowledged writes.

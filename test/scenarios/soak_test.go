@@ -21,7 +21,7 @@ import (
 var soakLoad = flag.Duration("soak-load", 0, "for how `long` all processors are kept busy under a cluster that must not notice")
 
 // TestSoakLoad saturates all CPUs, with one busy loop per CPU on each node, while a VM runs. No node may be
-// declared dead, the leader must stay, and nothing may move. `make soak-load` runs it for ten minutes.
+// declared dead, the leader must stay, and nothing may move. `make soak SUITE=load` runs it for ten minutes.
 func TestSoakLoad(t *testing.T) {
 	if *soakLoad == 0 {
 		skip.OnRequest(t, "only where --soak-load says for how long")

@@ -109,7 +109,7 @@ func awaitWinner(s *stage.Stage, _ string) {
 
 // TestSoakVolumes repeatedly kills a volume's coordinator under a writing VM, and then lets both nodes write
 // to its files at once. Each time, all acknowledged writes must survive, the volume check must pass, and the
-// VM may restart only if its own node was lost. `make soak-volumes` runs it.
+// VM may restart only if its own node was lost. `make soak SUITE=volumes` runs it.
 func TestSoakVolumes(t *testing.T) {
 	if *soakVolumes == 0 {
 		skip.OnRequest(t, "only where --soak-volumes says how often")

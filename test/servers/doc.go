@@ -1,5 +1,5 @@
 // Package servers tests the package on two emulated Debian 13 servers with systemd and KVM
-// (`make test-servers`). It has only tests.
+// (`make soak SUITE=servers`). It has only tests.
 //
 // QEMU's TCG emulates AMD-V, so the servers load kvm_amd and run VMs under KVM, on a computer that has
 // no KVM itself. The servers and two iSCSI targets are in a network namespace without a way out. The
@@ -7,7 +7,7 @@
 // s1 uses systemd-networkd, and s2 uses ifupdown. The parts from first-run on begin with one address on each
 // server instead, and set everything up in Chromium.
 //
-// TestAppliance (`make test-appliance`) installs the same servers from the ISO image. That image differs from a user's only by the
+// TestAppliance (`make soak SUITE=appliance`) installs the same servers from the ISO image. That image differs from a user's only by the
 // kernel arguments of the slow clock, and by the timing profile wan. Pictures of the servers' screens are beside the logs.
 //
 // Each part of TestServers sets up what it needs, so it can run alone (RUN=name). With KEEP=1 the servers

@@ -1,3 +1,5 @@
+//quorate:tests drivers
+
 package servers
 
 import (
@@ -62,7 +64,7 @@ var packageParts = []part{
 
 func TestServers(t *testing.T) {
 	if os.Getenv(enableEnv) == "" {
-		skip.OnRequest(t, "set %s=1 (make test-servers) to test the package on emulated servers", enableEnv)
+		skip.OnRequest(t, "set %s=1 (make soak SUITE=servers) to test the package on emulated servers", enableEnv)
 	}
 	runParts(t, packageParts, func(t *testing.T) (tree, image string) { return debianTree(t), serverImage(t) })
 }
@@ -86,7 +88,7 @@ var applianceParts = []part{
 
 func TestAppliance(t *testing.T) {
 	if os.Getenv(applianceEnv) == "" {
-		skip.OnRequest(t, "set %s=1 (make test-appliance) to test the ISO image on emulated servers", applianceEnv)
+		skip.OnRequest(t, "set %s=1 (make soak SUITE=appliance) to test the ISO image on emulated servers", applianceEnv)
 	}
 	runParts(t, applianceParts, applianceImages)
 }

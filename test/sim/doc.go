@@ -38,7 +38,7 @@
 // it is only informational. A VM on a node whose noded hangs is not considered running: its disk hangs too,
 // and no software could stop it.
 //
-// The package is used by its tests and by test/sim/run (`make sim`, `make sim-soak`).
+// The package is used by its tests and by test/sim/run (`make sim`, `make soak SUITE=sim`).
 //
 // Caveats: raft draws its election timeouts from crypto/rand.Reader, which a run replaces, so a process can
 // do only one run at a time. Code here must not range over a map where order matters, and must block only in

@@ -35,7 +35,7 @@ func TestOverSMB(t *testing.T) {
 		return
 	}
 	if os.Getenv(outsideEnv) == "" {
-		skip.OnRequest(t, "set %s=1 (make test-smb) to try SMB in a QEMU VM; it downloads Debian's cloud kernel", outsideEnv)
+		skip.OnRequest(t, "set %s=1 (make soak SUITE=smb) to try SMB in a QEMU VM; it downloads Debian's cloud kernel", outsideEnv)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), bootLimit)
 	defer cancel()

@@ -4,7 +4,7 @@
 //
 // It boots Debian's cloud kernel in QEMU with systemd as process 1. systemd must never be started on a host
 // with another init, because it cleans up what it does not own. The package's test binary runs in the VM as a
-// unit; start it with `make test-systemd`.
+// unit; start it with `make soak SUITE=systemd`.
 //
 // Caveats: the VM is emulated, and many times slower than the host. Nothing is installed; the packages are
 // downloaded and unpacked into a cache.

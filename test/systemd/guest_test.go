@@ -1,3 +1,5 @@
+//quorate:tests drivers
+
 package systemd
 
 import (
@@ -29,7 +31,8 @@ func TestOnSystemd(t *testing.T) {
 		return
 	}
 	if os.Getenv(outsideEnv) == "" {
-		skip.OnRequest(t, "set %s=1 (make test-systemd) to try units in a QEMU VM; it downloads Debian's cloud kernel and systemd", outsideEnv)
+		skip.OnRequest(t, "set %s=1 (make soak SUITE=systemd) to try units in a QEMU VM; it downloads Debian's cloud kernel and systemd",
+			outsideEnv)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), bootLimit)
 	defer cancel()

@@ -1,3 +1,5 @@
+//quorate:tests lab
+
 package trio
 
 import (

@@ -1,7 +1,7 @@
-// Package year lives through a company's year on one lab cluster, with a second site and two guests that write. `make test-year` runs it,
-// and year_test.go has the calendar. The clock jumps from each night's backup to the next. After each step the verdict must be healthy,
-// and is then tried: a restore point is restored, the replica is started, and a node loses its power. With -short, most nights and the
-// trials are left out.
+// Package year lives through a company's year on one lab cluster, with a second site and two guests that write. `make soak SUITE=year`
+// runs it, and year_test.go has the calendar. The clock jumps from each night's backup to the next. After each step the verdict must be
+// healthy, and is then tried: a restore point is restored, the replica is started, and a node loses its power. With -short, most nights
+// and the trials are left out.
 //
 // The host's clock is never set, and the product has no hook for this test. Its unchanged source, and that of the third release, is built
 // with an overlay of Go's standard library: time.Now and the modification times of package os get an offset from a shared file, and

@@ -62,7 +62,7 @@ func (y *year) calendar() []step {
 
 func TestYear(t *testing.T) {
 	if wall == nil {
-		skip.OnRequest(t, "run `make test-year`")
+		skip.OnRequest(t, "run `make soak SUITE=year`")
 	}
 	y := begin(t)
 	for _, s := range y.calendar() {

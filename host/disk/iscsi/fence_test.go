@@ -28,7 +28,7 @@ import (
 
 // In the late write test, a victim process keeps 64 writes in flight on a slow LUN, without a gate. It is
 // left running, killed or stopped, and then fenced, or the target restarts during the fence. Any write that
-// takes effect after the proof is a failure. `make soak-fences` runs each case a hundred times.
+// takes effect after the proof is a failure. `make soak SUITE=fences` runs each case a hundred times.
 const (
 	lateSlots = 64
 	lateSize  = 4 << 10

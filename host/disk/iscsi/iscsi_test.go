@@ -1,5 +1,7 @@
 //go:build cgo
 
+//quorate:tests drivers
+
 package iscsi
 
 import (

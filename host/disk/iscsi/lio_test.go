@@ -22,7 +22,7 @@ import (
 func onLIO(t *testing.T) (*lio.Target, Options, *disk.Guard) {
 	t.Helper()
 	if !tgttest.LIO() {
-		skip.OnRequest(t, "tgt has nothing of the kind; `make test-lio` runs it")
+		skip.OnRequest(t, "tgt has nothing of the kind; `make soak SUITE=lio` runs it")
 	}
 	target, o := startTarget(t)
 	return target.(*lio.Target), o, admitted(t, node(o, "b"), 0xb)

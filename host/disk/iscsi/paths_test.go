@@ -194,7 +194,7 @@ func TestOnePortalHasNoPaths(t *testing.T) {
 // immediately and a non-optimized path after a delay.
 func TestPathsFollowALUA(t *testing.T) {
 	if !tgttest.LIO() {
-		skip.OnRequest(t, "tgt has no ALUA; `make test-lio` runs it")
+		skip.OnRequest(t, "tgt has no ALUA; `make soak SUITE=lio` runs it")
 	}
 	var second string
 	target, o := startTarget(t, tgttest.SecondPortal(t, &second))
@@ -226,7 +226,7 @@ func TestPathsFollowALUA(t *testing.T) {
 }
 
 // TestLateWritesOnTwoPaths is TestLateWrites with a victim that has a registration and writes in
-// flight in each of two portal groups. `make soak-fences` makes a hundred runs of each kind.
+// flight in each of two portal groups. `make soak SUITE=fences` makes a hundred runs of each kind.
 func TestLateWritesOnTwoPaths(t *testing.T) {
 	runs := 3
 	if v := os.Getenv(runsEnv); v != "" {

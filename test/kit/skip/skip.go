@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// allEnv is set by `make test-all`.
+// allEnv is set by `make soak SUITE=slow`.
 const allEnv = "QUORATE_ALL"
 
-// serversEnv is set by `make test-with-servers`, which runs the tests whose names end in serverSuffix.
+// serversEnv is set by `make soak SUITE=with-servers`, which runs the tests whose names end in serverSuffix.
 const (
 	serversEnv   = "QUORATE_WITH_SERVERS"
 	serverSuffix = "WithServer"
@@ -38,24 +38,24 @@ func NotApplicable(t testing.TB, format string, a ...any) {
 // All reports whether the slow tests run too.
 func All() bool { return os.Getenv(allEnv) != "" }
 
-// Slow skips a test that is too slow for `make test`, unless `make test-all` runs it.
+// Slow skips a test that is too slow for `make test`, unless `make soak SUITE=slow` runs it.
 func Slow(t testing.TB) {
 	t.Helper()
 	if !All() {
-		OnRequest(t, "the test is slow; run `make test-all`, or set %s=1", allEnv)
+		OnRequest(t, "the test is slow; run `make soak SUITE=slow`, or set %s=1", allEnv)
 	}
 }
 
-// UnlessChores skips a test in which a browser sets up real servers, unless `make test-chores` runs it. That installs the servers, and
-// selects the tests whose names begin with TestChore.
+// UnlessChores skips a test in which a browser sets up real servers, unless `make soak SUITE=chores` runs it. That installs the servers,
+// and selects the tests whose names begin with TestChore.
 func UnlessChores(t testing.TB) {
 	t.Helper()
 	if os.Getenv("QUORATE_CHORES") == "" {
-		OnRequest(t, "run `make test-chores`")
+		OnRequest(t, "run `make soak SUITE=chores`")
 	}
 }
 
-// IfShort skips a test that spends most of its time in another program or in one goroutine, if `go test` has the flag -short.
+// IfShort keeps a test that needs root, QEMU, a browser or much time out of `make quick`, which gives `go test` the flag -short.
 func IfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
@@ -64,7 +64,7 @@ func IfShort(t testing.TB) {
 }
 
 // UnlessServer skips a test if the program of a server is not installed. `make test` does not install such programs,
-// because their packages start the server. `make test-with-servers` does, and selects the tests by the end of their names.
+// because their packages start the server. `make soak SUITE=with-servers` does, and selects the tests by the end of their names.
 func UnlessServer(t testing.TB, program string) {
 	t.Helper()
 	test, _, _ := strings.Cut(t.Name(), "/")
@@ -80,7 +80,7 @@ func UnlessServer(t testing.TB, program string) {
 	case isChore || os.Getenv(serversEnv) != "":
 		t.Fatalf("add the package of %s to the servers in .ci/packages: %v", program, err)
 	default:
-		OnRequest(t, "%s is not installed; run `make test-with-servers`", program)
+		OnRequest(t, "%s is not installed; run `make soak SUITE=with-servers`", program)
 	}
 }
 

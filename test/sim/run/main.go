@@ -2,7 +2,7 @@
 // given number of simulated hours. On a violation it prints the seed, the shortest run that reproduces it,
 // and that run's event log, and exits with 1.
 //
-// It is used by `make sim` and `make sim-soak`.
+// It is used by `make sim` and `make soak SUITE=sim`.
 package main
 
 import (

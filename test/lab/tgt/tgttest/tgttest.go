@@ -1,5 +1,5 @@
 // Package tgttest gives a test its own iSCSI target on a unique loopback address, until the test ends. The
-// target is tgtd, or LIO in a QEMU VM if QUORATE_LIO is set (`make test-lio`).
+// target is tgtd, or LIO in a QEMU VM if QUORATE_LIO is set (`make soak SUITE=lio`).
 //
 // Caveats: the test is skipped without tgt or without root. The two targets differ in what they persist and
 // reject; LIO reports which one is in use.

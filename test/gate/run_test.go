@@ -30,7 +30,10 @@ func newClone(t *testing.T) clone {
 	if err := os.WriteFile(filepath.Join(c.dir, "Makefile"), []byte(makefile), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	c.shell(`mkdir bin; touch bin/second bin/ran; echo /bin >.gitignore; git init -q; git add .
+	c.shell(`mkdir -p bin test tool one two shared/static; touch bin/second bin/ran test/suites.mk README.md; echo /bin >.gitignore
+		echo module example >go.mod; for p in tool one two shared; do echo package $p >$p/$p.go; done
+		printf 'package one\nimport _ "example/shared"' >one/one_test.go
+		git init -q; git add .
 		git -c user.name=test -c user.email=test@localhost -c commit.gpgsign=false commit -qm first`)
 	return c
 }
@@ -48,8 +51,10 @@ func (c clone) shell(script string) string {
 
 func (c clone) execute(ctx context.Context, names ...string) (string, error) {
 	var out strings.Builder
-	r := &run{source: c.dir, results: c.dir + "/bin/results", out: &out, suitesOf: func(string) []suite {
-		return []suite{{"first", "first"}, {"second", "second"}, {"third", "third"}}
+	r := &run{source: c.dir, results: c.dir + "/bin/results", out: &out, suites: []suite{
+		{name: "first", arguments: "first", tested: []string{"./one"}},
+		{name: "second", arguments: "second", tested: []string{"./two"}, built: []string{"./tool"}},
+		{name: "third", arguments: "third", directories: []string{"scripts"}},
 	}}
 	err := r.execute(ctx, names)
 	return strings.Join(strings.Fields(out.String()), " "), err
@@ -65,17 +70,25 @@ func (c clone) expect(green bool, ran, text string, names ...string) {
 	}
 }
 
-func TestResultsBelongToTheirTree(t *testing.T) {
+func TestResultsBelongToTheirInputs(t *testing.T) {
 	c := newClone(t)
 	c.expect(true, "third", "1 passed, 0 failed, 2 not run", "Third,third")
-	c.expect(true, "first second", c.shell("git rev-parse 'HEAD^{tree}'"))
-	c.expect(true, "", "3 passed")
-	for _, change := range []string{"echo >>Makefile", "touch new", "chmod +x new"} {
-		c.shell(change)
-		c.expect(true, "first second third", "3 passed")
+	c.expect(true, "first second", "3 passed")
+	for _, step := range []struct{ change, ran string }{
+		{"echo more >>README.md; touch shared/manual.md", ""},
+		{"echo package shared >shared/shared_test.go", ""},
+		{"echo >>one/one_test.go", "first"},
+		{"mkdir one/testdata; touch one/testdata/golden.md", "first"},
+		{"touch shared/static/embedded.css", "first"},
+		{"echo >>tool/tool.go", "second"},
+		{"mkdir scripts; touch scripts/new", "third"},
+		{"chmod +x scripts/new", "third"},
+		{"echo >>Makefile", "first second third"},
+		{"git diff --cached --quiet; git checkout -q Makefile", ""},
+	} {
+		c.shell(step.change)
+		c.expect(true, step.ran, "3 passed")
 	}
-	c.shell("git diff --cached --quiet; git checkout -q Makefile; rm new")
-	c.expect(true, "", "3 passed")
 }
 
 func TestFailureIsNeverForgotten(t *testing.T) {
@@ -109,7 +122,7 @@ func TestInterruptedRunContinues(t *testing.T) {
 
 func TestChangeDuringASuiteVoidsIt(t *testing.T) {
 	c := newClone(t)
-	c.shell("echo touch new >bin/second")
+	c.shell("echo touch two/new >bin/second")
 	c.expect(false, "first second", "second not run")
 }
 
@@ -123,22 +136,21 @@ func TestVariablesDoNotNarrowASuite(t *testing.T) {
 	newClone(t).expect(true, "first second third", "3 passed")
 }
 
-func TestSuitesAreThoseOfTheMakefile(t *testing.T) {
-	text, err := os.ReadFile("../../Makefile")
+func TestSuitesExist(t *testing.T) {
+	text, err := os.ReadFile("../suites.mk")
 	if err != nil {
 		t.Fatal(err)
 	}
-	targets := []string{"test-all", "test-results", "test-deps"}
-	for _, s := range suitesOf("") {
-		target := strings.Fields(s.arguments)[0]
-		targets = append(targets, target)
-		if !strings.Contains(string(text), "\n"+target+":") {
-			t.Errorf("the Makefile has no target %s", target)
+	for _, s := range releaseSuites {
+		_, rule, found := strings.Cut(string(text), "\n"+strings.Fields(s.arguments)[0]+":")
+		if !found {
+			t.Errorf("test/suites.mk has no target for %s", s.name)
 		}
-	}
-	for _, match := range regexp.MustCompile(`(?m)^((?:test|soak|sim)-[a-z-]+):`).FindAllStringSubmatch(string(text), -1) {
-		if !slices.Contains(targets, match[1]) {
-			t.Errorf("`make test-all` leaves out %s; add it to suites.go", match[1])
+		rule, _, _ = strings.Cut(rule, "\n\n")
+		for _, tested := range regexp.MustCompile(` (\./\S+)`).FindAllStringSubmatch(rule, -1) {
+			if !slices.Contains(s.tested, tested[1]) {
+				t.Errorf("the suite %s tests %s, but a change there would not void its result", s.name, tested[1])
+			}
 		}
 	}
 }

@@ -20,25 +20,21 @@ import (
 // cleanupTime is how long an interrupted suite may take to end.
 const cleanupTime = 30 * time.Second
 
-var errInterrupted = errors.New("the run was interrupted; `make test-all` continues it")
+var errInterrupted = errors.New("the run was interrupted; `make test-release` continues it")
 
 type run struct {
 	source    string // the directory of the Makefile
-	results   string // has a directory for each tree
+	results   string
 	onlyTable bool
 	out       io.Writer
-	suitesOf  func(tree string) []suite
-
-	tree string
+	suites    []suite
 }
 
-func (r *run) dir() string { return filepath.Join(r.results, r.tree) }
-
-func (r *run) execute(ctx context.Context, names []string) (err error) {
-	if r.tree, err = treeOf(ctx, r.source); err != nil {
+func (r *run) execute(ctx context.Context, names []string) error {
+	suites, err := withKeys(ctx, r.source, r.suites...)
+	if err != nil {
 		return err
 	}
-	suites := r.suitesOf(r.tree)
 	wanted, err := selectSuites(suites, names)
 	if err != nil {
 		return err
@@ -51,11 +47,11 @@ func (r *run) execute(ctx context.Context, names []string) (err error) {
 	if !r.onlyTable {
 		stopped = r.runSuites(ctx, wanted, repeatFailed)
 	}
-	rs, err := loadResults(r.dir())
+	rs, err := loadResults(r.results)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(r.out, "\nResults of the tree %s:\n\n", r.tree)
+	fmt.Fprintln(r.out)
 	if err := errors.Join(stopped, rs.writeTable(r.out, suites)); err != nil {
 		return err
 	}
@@ -66,7 +62,7 @@ func (r *run) execute(ctx context.Context, names []string) (err error) {
 }
 
 func (r *run) runSuites(ctx context.Context, suites []suite, repeatFailed bool) error {
-	if err := os.MkdirAll(r.dir(), 0o755); err != nil {
+	if err := os.MkdirAll(r.results, 0o755); err != nil {
 		return err
 	}
 	lock, err := os.Open(r.results)
@@ -77,7 +73,7 @@ func (r *run) runSuites(ctx context.Context, suites []suite, repeatFailed bool) 
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		return fmt.Errorf("cannot lock %s (%w); wait for the other run, or interrupt it", r.results, err)
 	}
-	rs, err := loadResults(r.dir())
+	rs, err := loadResults(r.results)
 	if err != nil {
 		return err
 	}
@@ -85,15 +81,15 @@ func (r *run) runSuites(ctx context.Context, suites []suite, repeatFailed bool) 
 		if outcome := rs.outcome(s); outcome == passed || outcome != notRun && !repeatFailed {
 			continue
 		}
-		result, err := r.attempt(ctx, s, len(rs[s.name])+1)
+		result, err := r.attempt(ctx, s, len(rs[s.key])+1)
 		if ctx.Err() != nil {
 			return errInterrupted
 		}
 		if err != nil {
 			return err
 		}
-		rs[s.name] = append(rs[s.name], result)
-		if err := rs.save(r.dir()); err != nil {
+		rs[s.key] = append(rs[s.key], result)
+		if err := rs.save(r.results); err != nil {
 			return err
 		}
 		fmt.Fprintf(r.out, "%s %s after %.1f minutes\n", s.name, rs.outcome(s), result.Minutes)
@@ -101,13 +97,17 @@ func (r *run) runSuites(ctx context.Context, suites []suite, repeatFailed bool) 
 	return nil
 }
 
-// attempt runs a suite. An error means that the attempt says nothing about the tree.
+// attempt runs a suite. An error means that the attempt says nothing about the source.
 func (r *run) attempt(ctx context.Context, s suite, number int) (attempt, error) {
-	makefile, err := os.ReadFile(filepath.Join(r.source, "Makefile"))
-	if err != nil {
-		return attempt{}, err
+	var makefile []byte
+	for _, name := range makefiles {
+		text, err := os.ReadFile(filepath.Join(r.source, name))
+		if err != nil {
+			return attempt{}, err
+		}
+		makefile = append(makefile, text...)
 	}
-	log, err := os.Create(filepath.Join(r.dir(), fmt.Sprintf("%s.%d.log", s.name, number)))
+	log, err := os.Create(filepath.Join(r.results, fmt.Sprintf("%s.%d.log", s.key, number)))
 	if err != nil {
 		return attempt{}, err
 	}
@@ -137,8 +137,8 @@ func (r *run) attempt(ctx context.Context, s suite, number int) (attempt, error)
 		r.warnOfLab(b.Kill())
 	}
 	result := attempt{Passed: err == nil, Minutes: time.Since(began).Minutes(), Log: log.Name()}
-	tree, err := treeOf(ctx, r.source)
-	if err == nil && tree != r.tree {
+	now, err := withKeys(ctx, r.source, s)
+	if err == nil && now[0].key != s.key {
 		err = fmt.Errorf("the source changed while %s ran, so it has no result; see `git status` and %s", s.name, log.Name())
 	}
 	return result, err

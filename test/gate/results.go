@@ -28,7 +28,7 @@ type attempt struct {
 	Log     string  `json:"log"`
 }
 
-// results has the attempts of each suite on one tree.
+// results has the attempts of each suite, by its key.
 type results map[string][]attempt
 
 func resultsFile(dir string) string { return filepath.Join(dir, "results.json") }
@@ -57,7 +57,7 @@ func (rs results) save(dir string) error {
 }
 
 func (rs results) outcome(s suite) string {
-	switch attempts := rs[s.name]; {
+	switch attempts := rs[s.key]; {
 	case len(attempts) == 0:
 		return notRun
 	case attempts[0].Passed:
@@ -82,7 +82,7 @@ func (rs results) writeTable(w io.Writer, suites []suite) error {
 			fmt.Fprintf(table, "%s\t%s\t-\n", s.name, outcome)
 			continue
 		}
-		first := rs[s.name][0]
+		first := rs[s.key][0]
 		total += first.Minutes
 		fmt.Fprintf(table, "%s\t%s\t%.1f\n", s.name, outcome, first.Minutes)
 		if !first.Passed {
