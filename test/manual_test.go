@@ -80,7 +80,7 @@ func (c commandLine) has(words []string) (is bool, unknown string) {
 }
 
 // TestDocumentsNameProgramsAsTheyAre checks that the documented clusterctl and clusterlab commands,
-// standalone flags and make targets exist. cmd/clusterctl checks that each command has the flags that it is
+// standalone flags and make targets exist. ui/cli checks that each command has the flags that it is
 // shown with.
 func TestDocumentsNameProgramsAsTheyAre(t *testing.T) {
 	makefile, err := os.ReadFile("../Makefile")

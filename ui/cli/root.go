@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"quorate/cluster/client"
+	"quorate/internal/input/decimalflag"
+	"quorate/internal/input/plainhelp"
+)
+
+// Commands and flags are found without regard to case.
+func init() { cobra.EnableCaseInsensitive = true }
+
+// maker creates a command.
+type maker interface{ command() *cobra.Command }
+
+// commands holds the constructors of the top-level commands. Each command registers itself in its own file,
+// and has a place in helpGroups.
+var commands []func(*app) maker
+
+// root is the root command with all others below it.
+func (a *app) root() *cobra.Command {
+	cmd := noun("clusterctl", "Manage a failover cluster of virtual machines",
+		`clusterctl creates and manages failover clusters of Linux servers: the quorum, the shared volumes
+and the highly available virtual machines (VMs).
+
+Run it as root on any node: that node's clusterd handles requests for the whole cluster. You can
+also run it on another computer, with --cluster and a file from clusterctl config export.
+
+Write sizes as 40GiB, 40G or 500MB, and times as 90s, 30m, 1h30m or 2d. One GB is 1000 MB for
+disks and 1024 MB for memory.
+
+Exit status: 0 success, 1 failure, 2 wrong usage, 3 not found, 4 refused in the current
+state, 5 no quorum, 6 validation found errors, 7 timeout.`,
+		`  # From two servers to a highly available machine
+  clusterctl validate --node s1 --node s2 --portal 192.168.0.1:3260
+  clusterctl create --name ws08r2-cl01 --ip 192.168.100.200 --node s1 --node s2 --portal 192.168.0.1:3260
+  clusterctl csv enable
+  clusterctl csv add
+  clusterctl vm create vWS08-SQL01 --memory 2GiB --disk-size 40GiB --iso /ClusterStorage/Volume1/install.iso
+  clusterctl vm add vWS08-SQL01
+  clusterctl vm start vWS08-SQL01
+  clusterctl live-migrate vWS08-SQL01 --to s2`)
+	for _, of := range commands {
+		cmd.AddCommand(of(a).command())
+	}
+	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	flags := cmd.PersistentFlags()
+	flags.VarP(&a.output, "output", "o", "output format: table, or json for scripts")
+	flags.StringVar(&a.socket, "socket", client.DefaultSocket, "`path` of clusterd's socket")
+	flags.StringVar(&a.clusterName, "cluster", "", "`name` of a remote cluster in ~/.config/quorate, or its address (see config export)")
+	flags.DurationVar(&a.timeout, "timeout", 0, "`time` limit, as in 30s or 5m (default 4m; none for commands that show progress)")
+	flags.BoolVar(&a.asOwner, "as-owner", false, "ask for an owner's password and code, to do what needs root from another computer")
+	complete(cmd, "cluster", cobra.NoFileCompletions)
+	complete(cmd, "output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp))
+	readFlags(cmd)
+	decimalflag.Apply(cmd)
+	explainArgErrors(cmd)
+	groupCommands(cmd)
+	addAliases(cmd)
+	plainhelp.Apply(cmd)
+	nameCommandsInHelp(cmd)
+	cmd.SetFlagErrorFunc(unknownFlag)
+	cmd.SetGlobalNormalizationFunc(flagName)
+	return cmd
+}
+
+// noun makes a command that only has subcommands.
+func noun(use, short, long, example string, verbs ...maker) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: use, Short: short, Long: long, Example: example,
+		Args: refuseUnknownCommand, Annotations: map[string]string{onlySubcommands: "yes"},
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	for _, v := range verbs {
+		cmd.AddCommand(v.command())
+	}
+	cmd.SuggestionsMinimumDistance = 2
+	return cmd
+}

@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/client"
+)
+
+type cmdUserSessions struct{ app *app }
+
+func (c *cmdUserSessions) command() *cobra.Command {
+	return &cobra.Command{
+		Use: "sessions [NAME]", Short: "List your sessions and access files", Args: cobra.MaximumNArgs(1),
+		Long: `Lists your sessions in the web console, and your access files. An administrator may name another
+user. An access file that was renewed is listed once for each of its certificates.`,
+		Example:           "  clusterctl --cluster ws08r2-cl01 user sessions\n  clusterctl user sessions anna",
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              c.app.once(c.run),
+	}
+}
+
+func (c *cmdUserSessions) run(ctx context.Context, cl *client.Client, args []string) error {
+	req := &apipb.SessionListRequest{}
+	if len(args) > 0 {
+		req.User = args[0]
+	}
+	res, err := cl.Accounts.SessionList(ctx, connect.NewRequest(req))
+	if err != nil {
+		return err
+	}
+	return c.app.printSessions(res.Msg, "%s has these sessions and access files:\n")
+}
+
+var sessionKinds = map[string]string{
+	"session": "session", "display": "wall display", "login": "access file from login", "file": "access file from user add",
+}
+
+// printSessions prints a list under a heading, which has a place for the user.
+func (a *app) printSessions(all *apipb.SessionListResponse, heading string) error {
+	if a.asJSON() {
+		return a.printJSON(message(all))
+	}
+	if len(all.Sessions) == 0 {
+		a.printf("%s has no recorded sessions, and no such access files.\n", clean(all.User))
+		return nil
+	}
+	g := grid{head: row("ID", "Kind", "Since", "Until", "Last used", "Address", "Browser")}
+	for _, s := range all.Sessions {
+		used := ""
+		if s.Current {
+			used = "by this command"
+		} else if s.ActiveMs != 0 {
+			used = a.moment(s.ActiveMs)
+		}
+		g.rows = append(g.rows,
+			row(fmt.Sprintf("%.8s", s.Id), sessionKinds[s.Kind], a.moment(s.SinceMs), a.moment(s.UntilMs), used, s.Address, s.Browser))
+	}
+	a.printf(heading, clean(all.User))
+	a.grid(g)
+	return nil
+}
+
+type cmdUserSignOut struct {
+	app *app
+	req apipb.SessionEndRequest
+}
+
+func (c *cmdUserSignOut) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "sign-out [ID...]", Short: "End sessions and access files",
+		Long: `Ends sessions and access files from clusterctl user sessions, on every node. An administrator may
+end those of another user, but only root on a node those from clusterctl user add.`,
+		Example:           "  clusterctl --cluster ws08r2-cl01 user sign-out 5b1c0e9f\n  clusterctl user sign-out --user anna --all",
+		Args:              cobra.ArbitraryArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              c.app.once(c.run),
+	}
+	cmd.Flags().StringVar(&c.req.User, "user", "", "`name` of the user (default: you)")
+	cmd.Flags().BoolVar(&c.req.All, "all", false, "end all sessions, and all other access files from clusterctl login")
+	complete(cmd, "user", cobra.NoFileCompletions)
+	return cmd
+}
+
+func (c *cmdUserSignOut) run(ctx context.Context, cl *client.Client, args []string) error {
+	c.req.Ids = args
+	if len(args) == 0 && !c.req.All {
+		return usage("nothing to end: give IDs from `clusterctl user sessions`, or --all")
+	}
+	res, err := cl.Accounts.SessionEnd(ctx, connect.NewRequest(&c.req))
+	if err != nil {
+		return err
+	}
+	return c.app.printSessions(res.Msg, "These sessions and access files of %s have ended:\n")
+}

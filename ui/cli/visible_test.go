@@ -1,0 +1,47 @@
+package cli
+
+import (
+	"bufio"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestVisible(t *testing.T) {
+	for text, want := range map[string]string{
+		"login: \r\n\tGrüße\n":    "login: \n\tGrüße\n",
+		"\x1b]0;title\a":          `\x1b]0;title\x07`,
+		"50%\r60%\b\x7f":          `50%\x0d60%\x08\x7f`,
+		"\u009b2J and \x9b2J":     `\x9b2J and \x9b2J`,
+		"a rune that is cut \xc3": `a rune that is cut \xc3`,
+	} {
+		if got := visible(text); got != want {
+			t.Errorf("%q is shown as %q, want %q", text, got, want)
+		}
+	}
+}
+
+// TestUntrustedTextOnATerminal checks that neither a guest nor a name can send escape sequences to the
+// terminal, and that a pipe gets the log unchanged.
+func TestUntrustedTextOnATerminal(t *testing.T) {
+	f := newFake(t)
+	if r := f.run(t, "vm", "show", hostile, "--log"); r.out != hostileLog {
+		t.Errorf("vm show --log to a pipe = %q, want the log unchanged", r.out)
+	}
+	for _, args := range [][]string{{"vm", "show", hostile, "--log"}, {"vm", "show", hostile}, {"vm", "show", "nope\x1b[2J"}} {
+		master, slave := pty(t)
+		a := newApp(strings.NewReader(""), slave, slave)
+		a.zone = time.UTC
+		a.execute(t.Context(), append([]string{"--socket", f.socket}, args...))
+		if _, err := slave.WriteString("\nend of output\n"); err != nil {
+			t.Fatal(err)
+		}
+		var got strings.Builder
+		for lines := bufio.NewScanner(master); lines.Scan() && !strings.HasPrefix(lines.Text(), "end of output"); {
+			got.WriteString(lines.Text() + "\n")
+		}
+		if strings.Contains(got.String(), "\x1b") || !strings.Contains(got.String(), `\x1b[2J`) {
+			t.Errorf("%q on a terminal printed %q, want control characters escaped", args, got.String())
+		}
+	}
+}
