@@ -13,7 +13,14 @@ var integerFlag = regexp.MustCompile(`\.(Int|Uint)(64)?(Var\(&|\(")`)
 
 // TestProgramsHaveNoOctalFlags covers the programs with the standard package flag, which decimalflag cannot change.
 func TestProgramsHaveNoOctalFlags(t *testing.T) {
-	files, _ := filepath.Glob("../cmd/*/*.go")
+	var files []string
+	for _, pattern := range []string{"../cmd/*/*.go", "../ui/cli/*.go", "../ui/cli/*/*.go"} {
+		matches, _ := filepath.Glob(pattern)
+		if len(matches) == 0 {
+			t.Errorf("%s matches no file", pattern)
+		}
+		files = append(files, matches...)
+	}
 	found := 0
 	for _, file := range files {
 		source, err := os.ReadFile(file)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"quorate/cluster/client"
+	"quorate/ui/cli/kit"
 )
 
 func TestComputerThatIsNoNodeUsesItsOnlyCluster(t *testing.T) {
@@ -16,9 +17,9 @@ func TestComputerThatIsNoNodeUsesItsOnlyCluster(t *testing.T) {
 	check := func(wantStatus int, want string) {
 		t.Helper()
 		var errs bytes.Buffer
-		a := newApp(nil, &bytes.Buffer{}, &errs)
-		a.system = "windows"
-		if status := a.execute(t.Context(), []string{"status"}); status != wantStatus || !strings.Contains(errs.String(), want) {
+		a := kit.NewApp(nil, &bytes.Buffer{}, &errs)
+		a.OS = "windows"
+		if status := execute(t.Context(), a, []string{"status"}); status != wantStatus || !strings.Contains(errs.String(), want) {
 			t.Errorf("status ends with %d and %q, want %d and %q", status, errs.String(), wantStatus, want)
 		}
 	}
@@ -35,18 +36,4 @@ func TestComputerThatIsNoNodeUsesItsOnlyCluster(t *testing.T) {
 	check(client.ExitFailed, "north.yaml is damaged")
 	add("south")
 	check(client.ExitUsage, "(north, south): choose one with --cluster")
-}
-
-func TestWindowsPathsAreNotSentToTheCluster(t *testing.T) {
-	a := &app{system: "windows"}
-	for _, named := range []string{`C:\iso\server.iso`, `.\server.iso`, `\\files\iso\server.iso`, "C:/iso/server.iso"} {
-		if got, err := a.fileOrMedium(named); err == nil || !strings.Contains(err.Error(), "clusterctl media add") {
-			t.Errorf("fileOrMedium(%q) = %q, %v, want the advice to upload it", named, got, err)
-		}
-	}
-	for _, named := range []string{"server.iso", "/srv/server.iso"} {
-		if got, err := a.fileOrMedium(named); got != named || err != nil {
-			t.Errorf("fileOrMedium(%q) = %q, %v, want it unchanged", named, got, err)
-		}
-	}
 }

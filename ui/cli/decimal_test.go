@@ -6,12 +6,14 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"quorate/ui/cli/kit"
 )
 
 // TestNoFlagIsOctal gives a number with leading zeros to every flag, whatever its type.
 func TestNoFlagIsOctal(t *testing.T) {
 	integers := 0
-	eachFlag(newApp(nil, nil, nil).root(), func(cmd *cobra.Command, f *pflag.Flag) {
+	eachFlag(rootCommand(kit.NewApp(nil, nil, nil)), func(cmd *cobra.Command, f *pflag.Flag) {
 		if f.Value.Set("042") == nil && strings.Contains(f.Value.String(), "34") {
 			t.Errorf("%s --%s 042 = %s, want 42", cmd.CommandPath(), f.Name, f.Value)
 		}

@@ -20,6 +20,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
+	"quorate/ui/cli/kit"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -109,10 +110,10 @@ func (f *fake) run(t *testing.T, args ...string) result {
 
 func (f *fake) runWith(ctx context.Context, in io.Reader, args ...string) result {
 	var out, errs bytes.Buffer
-	a := newApp(in, &out, &errs)
-	a.zone = time.UTC
-	a.now = func() time.Time { return time.UnixMilli(0) }
-	status := a.execute(ctx, append([]string{"--socket", f.socket}, args...))
+	a := kit.NewApp(in, &out, &errs)
+	a.Zone = time.UTC
+	a.Now = func() time.Time { return time.UnixMilli(0) }
+	status := execute(ctx, a, append([]string{"--socket", f.socket}, args...))
 	return result{out.String(), errs.String(), status}
 }
 

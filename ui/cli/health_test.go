@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"bytes"
 	"context"
-	"strings"
-	"testing"
 
 	"connectrpc.com/connect"
 
@@ -25,25 +22,4 @@ func (fakeHealth) ProblemUnacknowledge(context.Context, *connect.Request[apipb.P
 	*connect.Response[apipb.ProblemUnacknowledgeResponse], error,
 ) {
 	return connect.NewResponse(&apipb.ProblemUnacknowledgeResponse{}), nil
-}
-
-func TestOnlyTheVerdictHealthyIsCalledSo(t *testing.T) {
-	known := &apipb.ProblemInfo{Id: "1", Text: "s2 is drained", Acknowledged: &apipb.AcknowledgementInfo{Why: "a new\x1b[2J NIC"}}
-	for _, s := range []*apipb.StatusResponse{
-		{Verdict: "healthy", Setup: []*apipb.NoticeInfo{{Text: "a backup target"}}},
-		{Verdict: "unconfirmed", Unconfirmed: []*apipb.NoticeInfo{{Text: "s2 has not finished its checks"}}},
-		{Verdict: "acknowledged", Problems: []*apipb.ProblemInfo{known}},
-		{Verdict: "warning", Problems: []*apipb.ProblemInfo{{Severity: "warning", Text: "s2 is down"}}},
-	} {
-		var out bytes.Buffer
-		newApp(strings.NewReader(""), &out, &out).printVerdict(s)
-		if strings.Contains(out.String(), "healthy") != (s.Verdict == "healthy") || strings.Contains(out.String(), "\x1b") {
-			t.Errorf("the verdict %s is printed as:\n%s", s.Verdict, &out)
-		}
-		for _, notice := range append(s.Setup, s.Unconfirmed...) {
-			if !strings.Contains(out.String(), notice.Text) {
-				t.Errorf("%q is missing in:\n%s", notice.Text, &out)
-			}
-		}
-	}
 }

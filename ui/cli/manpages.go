@@ -7,14 +7,13 @@ import (
 	"github.com/spf13/cobra/doc"
 
 	"quorate/cluster/client"
+	"quorate/ui/cli/kit"
 )
 
-func init() { commands = append(commands, func(*app) maker { return cmdManpages{} }) }
+func init() { commands = append(commands, manpagesCommand) }
 
-// cmdManpages writes the man pages of all commands. It is compiled in only for package builds.
-type cmdManpages struct{}
-
-func (cmdManpages) command() *cobra.Command {
+// manpagesCommand returns the command that writes the man pages of all commands. It is compiled in only for package builds.
+func manpagesCommand(*kit.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "manpages FOLDER", Short: "Write a man page for each command", Args: cobra.ExactArgs(1), Hidden: true,
 		RunE: func(cmd *cobra.Command, args []string) error {

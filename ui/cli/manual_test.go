@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"quorate/ui/cli/kit"
 )
 
 var (
@@ -25,7 +27,7 @@ func TestManualNamesCommandsThatExist(t *testing.T) {
 	if err != nil || len(pages) < 10 {
 		t.Fatalf("found %d manual pages, error %v, want at least 10", len(pages), err)
 	}
-	root := newApp(strings.NewReader(""), &bytes.Buffer{}, &bytes.Buffer{}).root()
+	root := rootCommand(kit.NewApp(strings.NewReader(""), &bytes.Buffer{}, &bytes.Buffer{}))
 	found := 0
 	for _, page := range append(pages, "../../README.md") {
 		text, err := os.ReadFile(page)

@@ -10,10 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
-	"golang.org/x/sys/unix"
 
 	"quorate/cluster/api/apipb"
 )
@@ -66,11 +64,14 @@ func (f *fake) MediaAdd(
 	return nil, errors.New("it was cut off")
 }
 
+// sentPiece is the size of the pieces in which `media add` sends an image, in bytes.
+const sentPiece = 256 << 10
+
 func TestMediumIsSent(t *testing.T) {
 	f := newFake(t)
 	dir := t.TempDir()
 	path := filepath.Join(dir, "Мой диск.iso")
-	if err := os.WriteFile(path, bytes.Repeat([]byte("0123456"), mediaPiece), 0o600); err != nil {
+	if err := os.WriteFile(path, bytes.Repeat([]byte("0123456"), sentPiece), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
@@ -94,84 +95,16 @@ func TestMediumIsSent(t *testing.T) {
 	}
 }
 
-// TestMediaHintDoesNotReopenPipe checks that a pipe, as in media add <(xz -dc a.xz), is not opened again,
-// which would block forever.
-func TestMediaHintDoesNotReopenPipe(t *testing.T) {
-	pipe := filepath.Join(t.TempDir(), "pipe")
-	if err := unix.Mkfifo(pipe, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for kind, want := range map[string]string{
-		"raw": "vm create NAME --image a`", "xz": "unpack it and add the contents", "zip": "unpack it and add the contents",
-	} {
-		for _, file := range []string{pipe, "-"} {
-			said := make(chan string, 1)
-			go func() { said <- mediaUse(&apipb.MediumInfo{Name: "a", Kind: kind, Size: 9}, file) }()
-			select {
-			case text := <-said:
-				if !strings.Contains(text, want) {
-					t.Errorf("mediaUse of %s from %s = %q, want %q", kind, file, text, want)
-				}
-			case <-time.After(10 * time.Second):
-				t.Fatalf("mediaUse of %s from %s blocks on the pipe", kind, file)
-			}
-		}
-	}
-}
-
 // TestUploadIsInterrupted checks that an upload can be interrupted while its input is blocked.
 func TestUploadIsInterrupted(t *testing.T) {
 	f := newFake(t)
 	in, more := io.Pipe()
 	defer more.Close()
 	_, errs, cancel, status := background(t, f, in, "media", "add", "-", "--name", "a.iso")
-	if _, err := more.Write(make([]byte, mediaPiece)); err != nil { // the upload is in progress
+	if _, err := more.Write(make([]byte, sentPiece)); err != nil { // the upload is in progress
 		t.Fatal(err)
 	}
 	cancel()
 	ends(t, status, 1, errs)
 	errs.has(t, "nothing was added")
-}
-
-func TestProgressOfAnUpload(t *testing.T) {
-	for want, got := range map[string]string{
-		"a.iso: 512 MiB of 2 GiB, 25%, 128 MiB/s, 12s left": progressText("a.iso", 0, 512<<20, 2<<30, 4*time.Second),
-		"a.iso: 512 MiB, 128 MiB/s":                         progressText("a.iso", 0, 512<<20, 0, 4*time.Second),
-		"a.iso: 1 MiB of 2 GiB, 0%, 1000 MiB/s":             progressText("a.iso", 0, 1<<20, 2<<30, 0),
-	} {
-		if got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
-	}
-}
-
-// TestLocalPathsAreRefusedForRemoteCluster checks that relative paths of local files are not sent to a remote
-// cluster.
-func TestLocalPathsAreRefusedForRemoteCluster(t *testing.T) {
-	t.Chdir(t.TempDir())
-	if err := os.WriteFile("here.iso", nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	dir, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct{ named, here, away string }{
-		{"", "", ""},
-		{"here.iso", dir + "/here.iso", "here.iso"},
-		{"there.iso", "there.iso", "there.iso"},
-		{"/srv/a.iso", "/srv/a.iso", "/srv/a.iso"},
-		{"./here.iso", dir + "/here.iso", "clusterctl media add ./here.iso"},
-	} {
-		if got, err := (&app{system: "linux"}).fileOrMedium(c.named); got != c.here || err != nil {
-			t.Errorf("fileOrMedium(%q) on a node = %q, %v, want %q", c.named, got, err, c.here)
-		}
-		got, err := (&app{system: "linux", clusterName: "c"}).fileOrMedium(c.named)
-		if err != nil {
-			got = err.Error()
-		}
-		if !strings.Contains(got, c.away) {
-			t.Errorf("fileOrMedium(%q) for a remote cluster = %q, want %q", c.named, got, c.away)
-		}
-	}
 }

@@ -23,6 +23,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/resources/media"
+	"quorate/ui/cli/kit"
 )
 
 // fakeUploads stores resumable uploads as a node does.
@@ -150,9 +151,9 @@ func (u uploadTest) abandon(t *testing.T) {
 		return nil
 	}
 	var errs strings.Builder
-	a := newApp(nil, io.Discard, &errs)
-	a.now = func() time.Time { return time.Unix(3600*failures.Load(), 0) }
-	if status := a.execute(t.Context(), []string{"--socket", u.node.socket, "media", "add", u.path}); status != 1 ||
+	a := kit.NewApp(nil, io.Discard, &errs)
+	a.Now = func() time.Time { return time.Unix(3600*failures.Load(), 0) }
+	if status := execute(t.Context(), a, []string{"--socket", u.node.socket, "media", "add", u.path}); status != 1 ||
 		!strings.Contains(errs.String(), "2 MiB of 7 MiB were uploaded: run the same command") {
 		t.Fatalf("media add during a long outage: status %d, %q; want 1 and how to continue", status, &errs)
 	}

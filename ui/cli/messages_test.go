@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"quorate/cluster/api/apipb"
 	"quorate/test/kit/skip"
+	"quorate/ui/cli/kit"
 )
 
 // productTexts returns the string literals of the product's source by their positions. Those that are joined
@@ -75,7 +75,7 @@ var prose = regexp.MustCompile(`^(renews|creates) `)
 // TestMessagesNameCommandsAndFlagsThatExist checks all texts of the product: errors, events, advice and help.
 func TestMessagesNameCommandsAndFlagsThatExist(t *testing.T) {
 	skip.IfShort(t)
-	root := newApp(strings.NewReader(""), io.Discard, io.Discard).root()
+	root := rootCommand(kit.NewApp(strings.NewReader(""), io.Discard, io.Discard))
 	root.InitDefaultCompletionCmd()
 	known := map[string]bool{}
 	var collect func(*cobra.Command)
@@ -127,12 +127,5 @@ func checkNamedCommand(t *testing.T, root *cobra.Command, at, example string) {
 		if cmd.Flag(m[1]) == nil {
 			t.Errorf("%s names `clusterctl %s`, and %s has no flag --%s", at, example, cmd.CommandPath(), m[1])
 		}
-	}
-}
-
-func TestForecastWithoutAMeasurement(t *testing.T) {
-	got := forecast(&apipb.MigrationCheckResponse{Vm: "web", From: "s1", To: "s2", Network: "Clients", Carriage: "1 stream", ExpectedMs: -1})
-	if !strings.Contains(got, "could not be measured") || strings.Contains(got, "B/s") || strings.Contains(got, "changes faster") {
-		t.Errorf("without a rate the forecast is %q, want that the network could not be measured, and no conclusion", got)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"quorate/ui/cli/kit"
 )
 
 // Administrators who come from Hyper-V, VMware, Proxmox or libvirt first try the words of those products.
@@ -185,13 +187,20 @@ func refuseUnknownCommand(cmd *cobra.Command, args []string) error {
 	return errors.New(text)
 }
 
-// onlySubcommands is the annotation of a command that takes no arguments of its own.
-const onlySubcommands = "only-subcommands"
+// refuseUnknownCommands gives each noun at or below a command the argument check refuseUnknownCommand, unless it has its own.
+func refuseUnknownCommands(cmd *cobra.Command) {
+	if kit.HasOnlySubcommands(cmd) && cmd.Args == nil {
+		cmd.Args = refuseUnknownCommand
+	}
+	for _, below := range cmd.Commands() {
+		refuseUnknownCommands(below)
+	}
+}
 
 // unknownCommand returns the error for a word among the parsed arguments that should be a subcommand, or nil. Cobra reports an
 // unknown flag, and shows the help, before it checks the arguments.
 func unknownCommand(cmd *cobra.Command) error {
-	if cmd.Annotations[onlySubcommands] == "" {
+	if !kit.HasOnlySubcommands(cmd) {
 		return nil
 	}
 	return refuseUnknownCommand(cmd, cmd.Flags().Args())
@@ -203,7 +212,7 @@ func nameCommandsInHelp(root *cobra.Command) {
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		help(cmd, args)
 		if err := unknownCommand(cmd); err != nil {
-			_ = printText(cmd.ErrOrStderr(), "\nclusterctl: "+err.Error()+"\n")
+			_ = kit.PrintText(cmd.ErrOrStderr(), "\nclusterctl: "+err.Error()+"\n")
 		}
 	})
 }

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"quorate/ui/cli/kit"
 )
 
 // eachCommand visits a command and all below it, also those that cobra adds.
 func eachCommand(visit func(*cobra.Command)) {
-	root := newApp(nil, io.Discard, io.Discard).root()
+	root := rootCommand(kit.NewApp(nil, io.Discard, io.Discard))
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	for todo := []*cobra.Command{root}; len(todo) > 0; todo = append(todo[1:], todo[0].Commands()...) {

@@ -6,8 +6,6 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
-	"quorate/internal/catalog"
-	"quorate/internal/message/messagepb"
 )
 
 // fakeOutagePlan holds a VM if all networks fail, and otherwise restarts it after four minutes.
@@ -38,16 +36,5 @@ func TestPlanOfOutageFailsOnlyIfAVMLosesItsMemory(t *testing.T) {
 		if got.status != c.code || !strings.Contains(got.out+got.err, c.want) {
 			t.Errorf("plan %s = %+v, want status %d and %q", c.args, got, c.code, c.want)
 		}
-	}
-}
-
-func TestRunningVMShowsOnlyTheDetailOfAnOutage(t *testing.T) {
-	g := &apipb.GroupInfo{State: "online", Detail: "restarted"}
-	if got := groupStateText(g, g.Detail); got != "online" {
-		t.Errorf("the state of a healthy VM is %q, want online", got)
-	}
-	g.Detail, g.CodedDetail = messagepb.Split(catalog.OwnerIsIsolated.With("s1", catalog.SilentIsolated.With()))
-	if got := groupStateText(g, g.Detail); !strings.HasPrefix(got, "online (s1 is isolated: ") {
-		t.Errorf("the state of a VM on an isolated node is %q, want the isolation in it", got)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
+	"quorate/ui/cli/kit"
 )
 
 // TestProblemsHaveRemedies checks that every problem is reported once and that the commands in its remedy
@@ -38,7 +39,7 @@ func TestProblemsHaveRemedies(t *testing.T) {
 	for _, state := range []string{"up", "drained", "down", "fencing", "silent", "unmonitored", "quarantined"} {
 		s.Nodes = append(s.Nodes, &apipb.NodeInfo{Name: state, State: state})
 	}
-	root := newApp(strings.NewReader(""), &bytes.Buffer{}, &bytes.Buffer{}).root()
+	root := rootCommand(kit.NewApp(strings.NewReader(""), &bytes.Buffer{}, &bytes.Buffer{}))
 	all, seen := answer.Problems(s), map[string]bool{}
 	for i, p := range all {
 		if i > 0 && p.Severity == answer.Critical && all[i-1].Severity == answer.Weak {

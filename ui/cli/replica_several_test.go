@@ -12,6 +12,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
+	"quorate/ui/cli/kit"
 )
 
 func (f *fake) ReplicaList(
@@ -49,9 +50,9 @@ func TestSeveralReplicasFailOverInTheirOrder(t *testing.T) {
 	if want := []string{"DC", "broken", "web"}; !slices.Equal(failedOver(), want) || got.status != client.ExitRefused {
 		t.Errorf("the requests are %q and the status %d, want %q and 4", f.asked, got.status, want)
 	}
-	var results []resultJSON
+	var results []kit.VMResult
 	err := json.Unmarshal([]byte(got.out), &results)
-	if kinds := each(results, func(r resultJSON) string { return r.Result }); !slices.Equal(kinds, []string{"done", "failed", "done"}) {
+	if kinds := kit.Map(results, func(r kit.VMResult) string { return r.Result }); !slices.Equal(kinds, []string{"done", "failed", "done"}) {
 		t.Errorf("the output is %s (%v), want a result for each VM", got.out, err)
 	}
 }

@@ -6,21 +6,15 @@ import (
 	"quorate/cluster/client"
 	"quorate/internal/input/decimalflag"
 	"quorate/internal/input/plainhelp"
+	"quorate/ui/cli/kit"
 )
 
 // Commands and flags are found without regard to case.
 func init() { cobra.EnableCaseInsensitive = true }
 
-// maker creates a command.
-type maker interface{ command() *cobra.Command }
-
-// commands holds the constructors of the top-level commands. Each command registers itself in its own file,
-// and has a place in helpGroups.
-var commands []func(*app) maker
-
-// root is the root command with all others below it.
-func (a *app) root() *cobra.Command {
-	cmd := noun("clusterctl", "Manage a failover cluster of virtual machines",
+// rootCommand returns the root command with all others below it.
+func rootCommand(a *kit.App) *cobra.Command {
+	cmd := kit.Noun("clusterctl", "Manage a failover cluster of virtual machines",
 		`clusterctl creates and manages failover clusters of Linux servers: the quorum, the shared volumes
 and the highly available virtual machines (VMs).
 
@@ -41,20 +35,21 @@ state, 5 no quorum, 6 validation found errors, 7 timeout.`,
   clusterctl vm add vWS08-SQL01
   clusterctl vm start vWS08-SQL01
   clusterctl live-migrate vWS08-SQL01 --to s2`)
-	for _, of := range commands {
-		cmd.AddCommand(of(a).command())
+	for _, newCommand := range commands {
+		cmd.AddCommand(newCommand(a))
 	}
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	flags := cmd.PersistentFlags()
-	flags.VarP(&a.output, "output", "o", "output format: table, or json for scripts")
-	flags.StringVar(&a.socket, "socket", client.DefaultSocket, "`path` of clusterd's socket")
-	flags.StringVar(&a.clusterName, "cluster", "", "`name` of a remote cluster in ~/.config/quorate, or its address (see config export)")
-	flags.DurationVar(&a.timeout, "timeout", 0, "`time` limit, as in 30s or 5m (default 4m; none for commands that show progress)")
-	flags.BoolVar(&a.asOwner, "as-owner", false, "ask for an owner's password and code, to do what needs root from another computer")
-	complete(cmd, "cluster", cobra.NoFileCompletions)
-	complete(cmd, "output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp))
+	flags.VarP(&a.Output, "output", "o", "output format: table, or json for scripts")
+	flags.StringVar(&a.Socket, "socket", client.DefaultSocket, "`path` of clusterd's socket")
+	flags.StringVar(&a.ClusterName, "cluster", "", "`name` of a remote cluster in ~/.config/quorate, or its address (see config export)")
+	flags.DurationVar(&a.Timeout, "timeout", 0, "`time` limit, as in 30s or 5m (default 4m; none for commands that show progress)")
+	flags.BoolVar(&a.AsOwner, "as-owner", false, "ask for an owner's password and code, to do what needs root from another computer")
+	kit.CompleteFlag(cmd, "cluster", cobra.NoFileCompletions)
+	kit.CompleteFlag(cmd, "output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp))
 	readFlags(cmd)
 	decimalflag.Apply(cmd)
+	refuseUnknownCommands(cmd)
 	explainArgErrors(cmd)
 	groupCommands(cmd)
 	addAliases(cmd)
@@ -62,19 +57,5 @@ state, 5 no quorum, 6 validation found errors, 7 timeout.`,
 	nameCommandsInHelp(cmd)
 	cmd.SetFlagErrorFunc(unknownFlag)
 	cmd.SetGlobalNormalizationFunc(flagName)
-	return cmd
-}
-
-// noun makes a command that only has subcommands.
-func noun(use, short, long, example string, verbs ...maker) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: use, Short: short, Long: long, Example: example,
-		Args: refuseUnknownCommand, Annotations: map[string]string{onlySubcommands: "yes"},
-		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	for _, v := range verbs {
-		cmd.AddCommand(v.command())
-	}
-	cmd.SuggestionsMinimumDistance = 2
 	return cmd
 }

@@ -120,7 +120,7 @@ func (f *fake) Status(context.Context, *connect.Request[apipb.StatusRequest]) (*
 		Quorum: q, Nodes: shown, Disks: disks, Volumes: []*apipb.VolumeInfo{volume1},
 		Groups: []*apipb.GroupInfo{
 			web,
-			{Name: clusterGroup, Type: "cluster", State: "online", Owner: "s1", Epoch: 2, Desired: "started"},
+			{Name: "Cluster Group", Type: "cluster", State: "online", Owner: "s1", Epoch: 2, Desired: "started"},
 			{Name: "files", Type: "address", State: "failed", Owner: "s2", Detail: "no such network", Desired: "started"},
 		},
 		Stale: f.stale, AnsweredBy: "s1", Networks: networks, VirtualNetworks: vnets, Rules: rules,

@@ -12,17 +12,18 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
 	"quorate/internal/rpcerr"
+	"quorate/ui/cli/kit"
 )
 
 var taggedVMs = []*apipb.GroupInfo{
 	{
-		Name: "app", Type: typeVM, State: "online", Owner: "s1", Tags: []string{"Shop"}, Policy: &apipb.PolicyInfo{After: []string{"db"}},
+		Name: "app", Type: kit.TypeVM, State: "online", Owner: "s1", Tags: []string{"Shop"}, Policy: &apipb.PolicyInfo{After: []string{"db"}},
 		Guest: &apipb.GuestDetails{HostName: "app\x1b[2J", System: "Debian 12", Addresses: []string{"192.0.2.7", "2001:db8::7"}},
 	},
-	{Name: "broken", Type: typeVM, State: "online", Owner: "s1", Tags: []string{"shop"}},
-	{Name: "db", Type: typeVM, State: "offline", Owner: "s2", Tags: []string{"shop", "sql"}, Policy: &apipb.PolicyInfo{Priority: "low"}},
-	{Name: "Сервер 1С", Type: typeVM, State: "offline", Owner: "s1"},
-	{Name: "dc", Type: typeVM, State: "online", Owner: "s2", Tags: []string{"ad"}, Policy: &apipb.PolicyInfo{Priority: "high"}},
+	{Name: "broken", Type: kit.TypeVM, State: "online", Owner: "s1", Tags: []string{"shop"}},
+	{Name: "db", Type: kit.TypeVM, State: "offline", Owner: "s2", Tags: []string{"shop", "sql"}, Policy: &apipb.PolicyInfo{Priority: "low"}},
+	{Name: "Сервер 1С", Type: kit.TypeVM, State: "offline", Owner: "s1"},
+	{Name: "dc", Type: kit.TypeVM, State: "online", Owner: "s2", Tags: []string{"ad"}, Policy: &apipb.PolicyInfo{Priority: "high"}},
 }
 
 func (f *fake) VmControl(
@@ -78,7 +79,7 @@ func TestEachOfSeveralVMsGetsItsResult(t *testing.T) {
 	}
 	r = f.run(t, "vm", "restart", "db", "app", "app", "-o", "json")
 	if err := json.Unmarshal([]byte(r.out), &results); err != nil || len(results) != 2 ||
-		results[0].Result != resultFailed || results[0].Status != r.status || results[0].Output != nil || results[1].Output.Name != "app" {
+		results[0].Result != kit.ResultFailed || results[0].Status != r.status || results[0].Output != nil || results[1].Output.Name != "app" {
 		t.Errorf("vm restart of a named VM that is off and of another one = %+v, %v; want a failure and a result", r, err)
 	}
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"quorate/ui/cli/kit"
 )
 
 // eachFlag visits the flags of every command, the global ones once.
@@ -24,7 +26,7 @@ func TestEveryFlagReadsSizesAndTimesAsPeopleTypeThem(t *testing.T) {
 		"size":     {"40 ГиБ": "40 GiB", "1,5g": "1.5 GiB", "40\u202fGiB": "40 GiB", "20G": "20 GiB"},
 	}
 	seen := map[string]int{}
-	eachFlag(newApp(nil, nil, nil).root(), func(cmd *cobra.Command, f *pflag.Flag) {
+	eachFlag(rootCommand(kit.NewApp(nil, nil, nil)), func(cmd *cobra.Command, f *pflag.Flag) {
 		kind := f.Value.Type()
 		seen[kind]++
 		for text, want := range samples[kind] {
@@ -69,18 +71,8 @@ func words(line string) []string {
 
 func TestHelpShowsNoDefaultWhereThereIsNone(t *testing.T) {
 	var out bytes.Buffer
-	a := newApp(nil, &out, &out)
-	if status := a.execute(t.Context(), []string{"disarm", "--help"}); status != 0 || strings.Contains(out.String(), "default 0s") {
+	a := kit.NewApp(nil, &out, &out)
+	if status := execute(t.Context(), a, []string{"disarm", "--help"}); status != 0 || strings.Contains(out.String(), "default 0s") {
 		t.Errorf("disarm --help = status %d, %s, want status 0 and no \"default 0s\"", status, out.String())
-	}
-}
-
-func TestFormatSize(t *testing.T) {
-	for n, want := range map[int64]string{
-		0: "0 B", 1023: "1023 B", 1024: "1 KiB", 1536: "1.5 KiB", 500 << 20: "500 MiB", 1 << 50: "1024 TiB", 1e12: "931.3 GiB",
-	} {
-		if got := formatSize(n); got != want {
-			t.Errorf("%d shows as %q, want %q", n, got, want)
-		}
 	}
 }

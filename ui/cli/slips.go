@@ -12,22 +12,6 @@ import (
 	"quorate/internal/input/choice"
 )
 
-// valuesOf accepts arguments as values of a flag: users write `node add s3`, because they also
-// write `node show s3`.
-func valuesOf(flag string, most int) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) > most || most == 1 && len(args) == 1 && cmd.Flags().Changed(flag) {
-			return cobra.NoArgs(cmd, args)
-		}
-		for _, arg := range args {
-			if err := cmd.Flags().Set(flag, arg); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-}
-
 // explainArgErrors wraps the argument checks of a command and its subcommands so that errors name the missing
 // or extra argument.
 func explainArgErrors(cmd *cobra.Command) {

@@ -18,7 +18,4 @@ func TestLongReasonIsCutInTables(t *testing.T) {
 			t.Errorf("%s = %+v, want the start of the reason; full reason expected: %v", line, r, whole)
 		}
 	}
-	if got := shortenReason(why); len([]rune(got)) > maxReason || !strings.HasSuffix(got, "…") {
-		t.Errorf("shortenReason = %q, want at most %d characters that end in an ellipsis", got, maxReason)
-	}
 }

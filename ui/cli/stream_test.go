@@ -16,6 +16,8 @@ import (
 
 	"connectrpc.com/connect"
 	"golang.org/x/sys/unix"
+
+	"quorate/ui/cli/kit"
 )
 
 // safeBuffer is a buffer that one goroutine can write while another reads it.
@@ -61,10 +63,10 @@ func background(t *testing.T, f *fake, in io.Reader, args ...string) (out, errs 
 	errs = &safeBuffer{}
 	status = make(chan int, 1)
 	ctx, stop := context.WithCancel(t.Context())
-	a := newApp(in, out, errs)
-	a.zone = time.UTC
+	a := kit.NewApp(in, out, errs)
+	a.Zone = time.UTC
 	var ran sync.WaitGroup
-	ran.Go(func() { status <- a.execute(ctx, append([]string{"--socket", f.socket}, args...)) })
+	ran.Go(func() { status <- execute(ctx, a, append([]string{"--socket", f.socket}, args...)) })
 	t.Cleanup(func() { stop(); ran.Wait() })
 	return out, errs, stop, status
 }
@@ -237,30 +239,15 @@ func TestEventsFollowUntilClusterdStops(t *testing.T) {
 
 func TestProgressOnATerminalIsOneLine(t *testing.T) {
 	master, slave := pty(t)
-	l := newApp(nil, slave, nil).live(slave)
-	l.update("copy", "first")
-	l.update("copy", "second")
-	l.clear()
-	l.clear()
+	l := kit.NewApp(nil, slave, nil).NewProgressLine(slave)
+	l.Update("copy", "first")
+	l.Update("copy", "second")
+	l.Clear()
+	l.Clear()
 	fmt.Fprint(slave, "done\n")
 	want := "\r\x1b[Kfirst\r\x1b[Ksecond\r\x1b[Kdone\r\n"
 	got := make([]byte, len(want))
 	if _, err := io.ReadFull(master, got); err != nil || string(got) != want {
 		t.Errorf("%q, %v, want %q", got, err, want)
-	}
-}
-
-func TestProgressOffTerminalIsPeriodic(t *testing.T) {
-	var b bytes.Buffer
-	now := time.UnixMilli(0)
-	l := &live{w: &b, now: func() time.Time { return now }}
-	for i, after := range []time.Duration{0, 400, 700, 100} {
-		now = now.Add(after * time.Millisecond)
-		l.update("copy", fmt.Sprintf("copy %d", i))
-	}
-	l.update("finish", "finish")
-	l.clear()
-	if want := "copy 0\ncopy 2\nfinish\n"; b.String() != want {
-		t.Errorf("%q, want %q", b.String(), want)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/pem"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -116,16 +115,7 @@ func TestRequestsOfUserAndDirectoryCommands(t *testing.T) {
 	}
 }
 
-func TestFurtherRolesOfAUser(t *testing.T) {
-	flags := userRoleFlags{roleFlags{role: "reader"}, []string{"Operator:web", "admin:a:b"}}
-	grants, err := flags.grants()
-	var got []string
-	for _, g := range grants {
-		got = append(got, g.Role+"/"+g.Tag)
-	}
-	if want := []string{"reader/", "operator/web", "admin/a:b"}; err != nil || !slices.Equal(got, want) {
-		t.Errorf("grants = %q, %v; want %q", got, err, want)
-	}
+func TestFurtherRoleNeedsARoleAndATag(t *testing.T) {
 	for _, text := range []string{"admin", "admin: ", "boss:web"} { // the first two must not give a role for the whole cluster
 		if r := newFake(t).run(t, "user", "set", "anna", "--also", text); r.status != 2 || !strings.Contains(r.err, "operator:web") {
 			t.Errorf("user set --also %q: %+v, want status 2 and an example", text, r)

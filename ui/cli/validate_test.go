@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"bytes"
 	"context"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,28 +12,6 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/test/kit/wait"
 )
-
-// TestProbeMovesBetweenEachPair checks that each migration begins where the previous one ended and that all
-// pairs are covered.
-func TestProbeMovesBetweenEachPair(t *testing.T) {
-	for n := 2; n <= allPairs; n++ {
-		nodes := []string{"a", "b", "c", "d", "e", "f"}[:n]
-		moves, seen := pairsOf(nodes), map[[2]string]bool{}
-		at := nodes[0]
-		for _, m := range moves {
-			if m[0] != at || m[0] == m[1] || seen[m] {
-				t.Errorf("%d nodes: migration %v in %v is a repeat, a no-op, or does not start where the previous one ended", n, m, moves)
-			}
-			at, seen[m] = m[1], true
-		}
-		if len(seen) != n*(n-1) {
-			t.Errorf("%d nodes: got %d distinct migrations, want %d: %v", n, len(seen), n*(n-1), moves)
-		}
-	}
-	if many := pairsOf(strings.Split("abcdefgh", "")); len(many) != 8 || many[7] != [2]string{"h", "a"} {
-		t.Errorf("pairsOf 8 nodes = %v, want a ring of 8 migrations", many)
-	}
-}
 
 // TestProbeGuest checks that the probe VM's migrations appear in the report and that the VM is deleted, even
 // if a migration fails.
@@ -71,11 +51,11 @@ func TestValidationIsWatched(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		done := make(chan result)
+		before, _ := os.ReadFile(path) // the first run has no report
 		go func() { done <- f.runWith(ctx, strings.NewReader(""), "validate", "--watch", "--report", path) }()
-		began := readPreviousReport(path)
 		wait.For(t, "the report is saved", func() bool {
-			now := readPreviousReport(path)
-			return now != nil && (began == nil || now.Checks[0].Result != began.Checks[0].Result)
+			now, _ := os.ReadFile(path)
+			return bytes.Contains(now, []byte("</html>")) && !bytes.Equal(now, before)
 		})
 		cancel()
 		return <-done

@@ -8,20 +8,22 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
+	"quorate/ui/cli/kit"
 )
 
-func init() { commands = append(commands, func(a *app) maker { return &cmdVersion{app: a} }) }
+// versionCommand returns `clusterctl version`.
+func versionCommand(a *kit.App) *cobra.Command { return (&cmdVersion{app: a}).Command() }
 
 // cmdVersion shows versions.
-type cmdVersion struct{ app *app }
+type cmdVersion struct{ app *kit.App }
 
-func (c *cmdVersion) command() *cobra.Command {
+func (c *cmdVersion) Command() *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "Show the versions of clusterctl and of this node's clusterd", Args: cobra.NoArgs,
 		Long: `Shows the version of clusterctl, and of clusterd on this node if it answers. All nodes of a
 cluster should run the same version.`,
 		Example: "  clusterctl version\n  clusterctl version -o json",
-		RunE:    c.app.once(c.run),
+		RunE:    c.app.SingleRequest(c.run),
 	}
 }
 
@@ -32,11 +34,11 @@ func (c *cmdVersion) run(ctx context.Context, cl *client.Client, _ []string) err
 		server = res.Msg.Version
 	} else {
 		_, text := client.Explain(err)
-		c.app.printError(text)
+		c.app.PrintError(text)
 	}
-	if c.app.asJSON() {
-		return c.app.printJSON(map[string]string{"clusterctl": client.Version(), "clusterd": server})
+	if c.app.WantsJSON() {
+		return c.app.PrintJSON(map[string]string{"clusterctl": client.Version(), "clusterd": server})
 	}
-	printPairs(c.app.out, row("clusterctl", client.Version()), row("clusterd", server))
+	kit.PrintPairs(c.app.Out, kit.Row("clusterctl", client.Version()), kit.Row("clusterd", server))
 	return nil
 }

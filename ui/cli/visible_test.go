@@ -5,21 +5,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-func TestVisible(t *testing.T) {
-	for text, want := range map[string]string{
-		"login: \r\n\tGrüße\n":    "login: \n\tGrüße\n",
-		"\x1b]0;title\a":          `\x1b]0;title\x07`,
-		"50%\r60%\b\x7f":          `50%\x0d60%\x08\x7f`,
-		"\u009b2J and \x9b2J":     `\x9b2J and \x9b2J`,
-		"a rune that is cut \xc3": `a rune that is cut \xc3`,
-	} {
-		if got := visible(text); got != want {
-			t.Errorf("%q is shown as %q, want %q", text, got, want)
-		}
-	}
-}
+	"quorate/ui/cli/kit"
+)
 
 // TestUntrustedTextOnATerminal checks that neither a guest nor a name can send escape sequences to the
 // terminal, and that a pipe gets the log unchanged.
@@ -30,9 +18,9 @@ func TestUntrustedTextOnATerminal(t *testing.T) {
 	}
 	for _, args := range [][]string{{"vm", "show", hostile, "--log"}, {"vm", "show", hostile}, {"vm", "show", "nope\x1b[2J"}} {
 		master, slave := pty(t)
-		a := newApp(strings.NewReader(""), slave, slave)
-		a.zone = time.UTC
-		a.execute(t.Context(), append([]string{"--socket", f.socket}, args...))
+		a := kit.NewApp(strings.NewReader(""), slave, slave)
+		a.Zone = time.UTC
+		execute(t.Context(), a, append([]string{"--socket", f.socket}, args...))
 		if _, err := slave.WriteString("\nend of output\n"); err != nil {
 			t.Fatal(err)
 		}

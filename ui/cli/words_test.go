@@ -8,26 +8,28 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"quorate/ui/cli/kit"
 )
 
 // TestEveryWordIsReadHoweverItIsTyped checks that each flag with a word list accepts upper case and other
 // separators, and suggests the nearest word for a typo.
 func TestEveryWordIsReadHoweverItIsTyped(t *testing.T) {
-	unused := maps.Clone(wordLists)
-	eachFlag(newApp(nil, nil, nil).root(), func(cmd *cobra.Command, f *pflag.Flag) {
-		list, is := f.Value.(wordValue)
+	unused := maps.Clone(kit.WordLists)
+	eachFlag(rootCommand(kit.NewApp(nil, nil, nil)), func(cmd *cobra.Command, f *pflag.Flag) {
+		list, is := f.Value.(kit.WordValue)
 		if !is {
 			return
 		}
 		delete(unused, f.Name)
-		for _, word := range list.words {
+		for _, word := range list.Words {
 			typed := strings.ToUpper(strings.ReplaceAll(word, "-", "_"))
 			if err := f.Value.Set(typed); err != nil || f.Value.String() != word {
 				t.Errorf("%s --%s %s = %q, %v, want %q", cmd.CommandPath(), f.Name, typed, f.Value, err, word)
 			}
 			slip := word + "x"
-			if err := f.Value.Set(slip); list.open && f.Value.String() != slip ||
-				!list.open && (err == nil || !strings.Contains(err.Error(), "did you mean ")) {
+			if err := f.Value.Set(slip); list.Open && f.Value.String() != slip ||
+				!list.Open && (err == nil || !strings.Contains(err.Error(), "did you mean ")) {
 				t.Errorf("%s --%s %s = %q, %v, want the value for an open list, or else a suggestion", cmd.CommandPath(), f.Name, slip, f.Value, err)
 			}
 		}
@@ -37,18 +39,18 @@ func TestEveryWordIsReadHoweverItIsTyped(t *testing.T) {
 	}
 }
 
-// TestFixedWordsAreInTheLists checks that each flag with fixed shell completions has an entry in wordLists.
+// TestFixedWordsAreInTheLists checks that each flag with fixed shell completions has an entry in kit.WordLists.
 func TestFixedWordsAreInTheLists(t *testing.T) {
 	numbers := map[string]bool{"reserve": true, "cpu-model": true, "report": true, "output": true, "kind": true, "html": true}
 	numbers["start"] = true // it is a switch in other commands, so the cluster checks its words
-	root := newApp(strings.NewReader(""), nil, nil).root()
+	root := rootCommand(kit.NewApp(strings.NewReader(""), nil, nil))
 	root.PersistentFlags().Lookup("socket").Value.Set(t.TempDir() + "/none") // no clusterd is contacted
 	eachFlag(root, func(cmd *cobra.Command, f *pflag.Flag) {
 		complete, has := cmd.GetFlagCompletionFunc(f.Name)
 		if !has {
 			return
 		}
-		if words, _ := complete(cmd, nil, ""); len(words) > 0 && wordLists[f.Name].words == nil && !numbers[f.Name] {
+		if words, _ := complete(cmd, nil, ""); len(words) > 0 && kit.WordLists[f.Name].Words == nil && !numbers[f.Name] {
 			t.Errorf("%s --%s completes to %q but is not in wordLists", cmd.CommandPath(), f.Name, words)
 		}
 	})
@@ -93,11 +95,11 @@ func TestCommandsAndFlagsWhateverTheirCase(t *testing.T) {
 
 // TestEveryCompletedWordIsAccepted finds a flag that has got the word list of another flag with its name.
 func TestEveryCompletedWordIsAccepted(t *testing.T) {
-	root := newApp(strings.NewReader(""), nil, nil).root()
+	root := rootCommand(kit.NewApp(strings.NewReader(""), nil, nil))
 	root.PersistentFlags().Lookup("socket").Value.Set(t.TempDir() + "/none") // no clusterd is contacted
 	eachFlag(root, func(cmd *cobra.Command, f *pflag.Flag) {
 		complete, completes := cmd.GetFlagCompletionFunc(f.Name)
-		if _, hasWords := f.Value.(wordValue); !completes || !hasWords {
+		if _, hasWords := f.Value.(kit.WordValue); !completes || !hasWords {
 			return
 		}
 		words, _ := complete(cmd, nil, "")

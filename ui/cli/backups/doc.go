@@ -1,0 +1,2 @@
+// Package backups has the command `clusterctl backup`: targets, schedules, restore points and restores.
+package backups

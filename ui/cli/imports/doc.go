@@ -1,0 +1,2 @@
+// Package imports has the commands that import many VMs from another hypervisor, and rehearse their import.
+package imports

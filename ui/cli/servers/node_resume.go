@@ -1,0 +1,63 @@
+package servers
+
+import (
+	"context"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/client"
+	"quorate/ui/cli/kit"
+)
+
+type cmdNodeResume struct {
+	app      *kit.App
+	local    bool
+	failback bool
+}
+
+func (c *cmdNodeResume) Command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "resume {NODE | --local}", Short: "Return a drained node to service", Args: cobra.MaximumNArgs(1),
+		Long: `Ends a node's drain, even an unfinished one, so that the node accepts VMs again. VMs that were
+stopped or saved for the drain start there again. VMs that were migrated away stay where they are.
+With --failback they are live-migrated back, a few at a time. A VM that cannot return within ten
+minutes, or whose migration fails three times, stays where it is, and an event names it.`,
+		Example:           "  clusterctl node resume s1 --failback",
+		ValidArgsFunction: kit.FirstArgOnly(c.app.CompleteFromStatus(kit.NodeNames)),
+		RunE: c.app.SingleRequest(func(ctx context.Context, cl *client.Client, args []string) error {
+			name, err := nodeOrLocal(args, c.local)
+			if err != nil {
+				return err
+			}
+			return resumeNode(ctx, c.app, cl, name, c.failback)
+		}),
+	}
+	cmd.Flags().BoolVar(&c.local, "local", false, "use the node on which this command runs")
+	cmd.Flags().BoolVar(&c.failback, "failback", false, "move back the VMs and groups that the drain moved away")
+	return cmd
+}
+
+func resumeNode(ctx context.Context, a *kit.App, cl *client.Client, name string, failback bool) error {
+	res, err := cl.Cluster.NodeResume(ctx, connect.NewRequest(&apipb.NodeResumeRequest{Node: name, Failback: failback}))
+	if err != nil {
+		return err
+	}
+	r := res.Msg
+	if a.WantsJSON() {
+		return a.PrintJSON(map[string]any{"node": r.Node, "failback": failback, "away": kit.OrEmpty(r.Away), "started": kit.OrEmpty(r.Held)})
+	}
+	a.Printf("%s is back in service.\n", kit.Sanitize(r.Node))
+	if len(r.Held) > 0 {
+		a.Printf("Starting again: %s.\n", kit.CommaList(r.Held))
+	}
+	switch {
+	case len(r.Away) == 0:
+	case failback:
+		a.Printf("Returning to it: %s.\n", kit.CommaList(r.Away))
+	default:
+		a.Printf("These stay where they are: %s.\n", kit.CommaList(r.Away))
+	}
+	return nil
+}

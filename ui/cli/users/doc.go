@@ -1,0 +1,2 @@
+// Package users has the commands for users and their access: roles, sign-in, directories, access files and certificates.
+package users

@@ -1,0 +1,2 @@
+// Package vms has the commands for VMs and resource groups, with their images, checkpoints, migration, placement, quotas and trash.
+package vms
