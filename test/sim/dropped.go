@@ -156,7 +156,11 @@ func (k *commands) abort(c *scsiCommand) {
 	}
 	x := k.x
 	x.l.w.e.after(x.l.w.travel()+x.l.slow, nil, func() {
-		if !x.l.reached(x.n) || x.broken || c.arrived && !c.dropped {
+		if x.broken || c.arrived && !c.dropped {
+			return
+		}
+		if !x.l.reached(x.n) { // TCP repeats it until the path is back, or the command has timed out
+			x.l.w.e.after(probeAfter/4, x.p, func() { k.abort(k.sent[c.id]) })
 			return
 		}
 		c.over = true
