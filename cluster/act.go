@@ -13,6 +13,7 @@ import (
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
+	"quorate/internal/mutant"
 )
 
 // PathLost is the state, in the database, of a volume on a node that has lost its
@@ -646,6 +647,12 @@ func actionsWhenOff(s *pb.State, l Local, g *pb.Group) []Action {
 	if g.Saving != nil {
 		return append(out, endSave(g, catalog.VMGone.With())) // cancel the save before the VM is restarted
 	}
+	if name := unsettledVolume(s, l, g); name != "" && mine && hasProcess(g.Status.State) {
+		if l.Unreached[name] != "" {
+			out = append(out, reportEnding(s, l, g)...)
+		}
+		return out
+	}
 	if g.Desire != pb.Desire_DESIRE_STARTED || g.Saved.GetTo() != 0 {
 		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, message.Text{})...)
 	}
@@ -670,6 +677,16 @@ func actionsWhenOff(s *pb.State, l Local, g *pb.Group) []Action {
 		return out
 	}
 	return append(out, StartMachine{Group: g.Name, Epoch: g.Epoch, NodeEpoch: l.KeeperEpoch, Saved: g.Saved.GetId()})
+}
+
+// unsettledVolume returns a volume of a group to which a previous noded may still have writes in flight, or an empty string. The attach
+// ends them. Until then the group's process must not be reported as gone, since another node could start the group.
+func unsettledVolume(s *pb.State, l Local, g *pb.Group) string {
+	return volumeWhere(g, func(name string) bool {
+		_, attached := l.Volumes[name]
+		v := s.Volumes[name]
+		return !attached && v != nil && v.Directory == "" && !wantsClosed(v) && !NobodyReaches(s, v) && !mutant.On("gone before its writes")
+	})
 }
 
 // inRestartDelay reports whether the start of a group still waits after a failed start, by the clock of
