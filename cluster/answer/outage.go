@@ -11,7 +11,6 @@ import (
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
-	"quorate/node/noded/keeperpb"
 )
 
 // The states of nodes and VMs during an outage.
@@ -91,64 +90,68 @@ func setGroupState(g *apipb.GroupInfo, state string, detail message.Text) {
 	g.Detail, g.CodedDetail = messagepb.Split(detail)
 }
 
-// InLapse reports whether a status of noded, which may be nil, is that of a running node without a lease from the leader.
-func InLapse(noded *keeperpb.StatusResponse) bool {
-	return noded.GetState() == "active" && (noded.Holding || noded.Lapse != nil && !noded.Lapse.Over)
+// Lapse is what the noded of a running node says while it has no lease from the leader.
+type Lapse struct {
+	Node, Epoch uint64
+	Length      time.Duration
+	// Holding is true while the VMs are frozen. HeldVMs are those that have been, and UnleasedVolumes those that give no lease.
+	Holding                  bool
+	HeldVMs, UnleasedVolumes []string
 }
 
-// lapseText says why a node is held or isolated, and what happens next, as far as the node itself can know.
-func lapseText(noded *keeperpb.StatusResponse) message.Text {
-	length := (time.Duration(noded.Lapse.GetLengthMs()) * time.Millisecond).Round(time.Second)
+// text says why a node is held or isolated, and what happens next, as far as the node itself can know.
+func (l *Lapse) text() message.Text {
+	length := l.Length.Round(time.Second)
 	switch {
-	case !noded.Holding:
+	case !l.Holding:
 		return catalog.LapseRuns.With(length)
-	case len(noded.UnleasedVolumes) > 0:
-		return catalog.LapseHolds.With(length, catalog.VolumesUnleased.With(message.ListOf(noded.UnleasedVolumes, ", ")))
+	case len(l.UnleasedVolumes) > 0:
+		return catalog.LapseHolds.With(length, catalog.VolumesUnleased.With(message.ListOf(l.UnleasedVolumes, ", ")))
 	}
 	return catalog.LapseHolds.With(length, catalog.NoStorageLease.With())
 }
 
-// AddOwnOutage overlays a stale status with what the noded of the answering node says. After a restart of clusterd the replica may
-// lack that node and its VMs, so these are added.
-func AddOwnOutage(res *apipb.StatusResponse, noded *keeperpb.StatusResponse) {
-	if !InLapse(noded) {
+// AddOwnOutage overlays a stale status with the lapse of the answering node, or does nothing for nil.
+// After a restart of clusterd the replica may lack that node and its VMs, so these are added.
+func AddOwnOutage(res *apipb.StatusResponse, lapse *Lapse) {
+	if lapse == nil {
 		return
 	}
 	i := slices.IndexFunc(res.Nodes, func(n *apipb.NodeInfo) bool { return n.Name == res.AnsweredBy })
 	if i < 0 {
 		i = len(res.Nodes)
-		res.Nodes = append(res.Nodes, &apipb.NodeInfo{Id: noded.NodeId, Name: res.AnsweredBy, Epoch: noded.NodeEpoch})
+		res.Nodes = append(res.Nodes, &apipb.NodeInfo{Id: lapse.Node, Name: res.AnsweredBy, Epoch: lapse.Epoch})
 	}
 	self := res.Nodes[i]
 	self.State, self.Wait, self.DownSinceMs = Isolated, nil, 0
-	self.Reason, self.CodedReason = messagepb.Split(lapseText(noded))
-	if noded.Holding {
+	self.Reason, self.CodedReason = messagepb.Split(lapse.text())
+	if lapse.Holding {
 		self.State = Held
-		for _, name := range noded.Lapse.GetHeldMachines() {
+		for _, name := range lapse.HeldVMs {
 			if !slices.ContainsFunc(res.Groups, func(g *apipb.GroupInfo) bool { return g.Name == name }) {
 				res.Groups = append(res.Groups, &apipb.GroupInfo{Name: name, Type: cluster.TypeVM, Owner: self.Name, Desired: "started"})
 			}
 		}
 	}
 	for _, g := range res.Groups {
-		AddOwnOutageToGroup(g, self.Name, noded)
+		AddOwnOutageToGroup(g, self.Name, lapse)
 	}
 }
 
 // AddOwnOutageToGroup is AddOwnOutage for one group. node is the name of the answering node.
-func AddOwnOutageToGroup(g *apipb.GroupInfo, node string, noded *keeperpb.StatusResponse) {
-	if !InLapse(noded) || g.GetOwner() != node {
+func AddOwnOutageToGroup(g *apipb.GroupInfo, node string, lapse *Lapse) {
+	if lapse == nil || g.GetOwner() != node {
 		return
 	}
-	isFrozen := noded.Holding && slices.Contains(noded.Lapse.GetHeldMachines(), g.Name)
+	isFrozen := lapse.Holding && slices.Contains(lapse.HeldVMs, g.Name)
 	switch {
 	case !isActive(g.State) && !isFrozen:
 	case g.Type != cluster.TypeVM:
 		setGroupState(g, "pending", catalog.StoppedWithoutLease.With(node))
-	case noded.Holding:
-		setGroupState(g, Held, catalog.OwnerHolds.With(node, lapseText(noded)))
+	case lapse.Holding:
+		setGroupState(g, Held, catalog.OwnerHolds.With(node, lapse.text()))
 	case g.State == "online" || g.State == Held: // the leader may have presumed a hold
-		setGroupState(g, "online", catalog.OwnerIsIsolated.With(node, lapseText(noded)))
+		setGroupState(g, "online", catalog.OwnerIsIsolated.With(node, lapse.text()))
 	}
 }
 

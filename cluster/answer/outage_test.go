@@ -9,7 +9,6 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/node/noded/keeperpb"
 	"quorate/quorum"
 )
 
@@ -65,15 +64,14 @@ func TestStatusShowsThatGuestsShutDownBeforeTheFence(t *testing.T) {
 }
 
 func TestNodeWithoutQuorumShowsWhatItsNodedSays(t *testing.T) {
-	lapse := &keeperpb.Lapse{Id: 1, LengthMs: 40_000, HeldMachines: []string{"web"}}
-	holding := &keeperpb.StatusResponse{State: "active", Lapse: lapse, Holding: true, UnleasedVolumes: []string{"V"}}
+	holding := &Lapse{Length: 40 * time.Second, Holding: true, HeldVMs: []string{"web"}, UnleasedVolumes: []string{"V"}}
 	for _, c := range []struct {
 		replica         *pb.State
-		noded           *keeperpb.StatusResponse
+		lapse           *Lapse
 		states, problem string
 	}{
 		{clusterWithService(), holding, "held pending held", "for 40s, and does not reach V"},
-		{clusterWithService(), &keeperpb.StatusResponse{State: "active", Lapse: lapse}, "isolated pending online", "but reaches its volumes"},
+		{clusterWithService(), &Lapse{Length: holding.Length}, "isolated pending online", "but reaches its volumes"},
 		{clusterWithService(), nil, "up online online", "there is no quorum"},
 		{nil, holding, "held held", "held: web"}, // clusterd has just started
 	} {
@@ -81,7 +79,7 @@ func TestNodeWithoutQuorumShowsWhatItsNodedSays(t *testing.T) {
 		if c.replica != nil {
 			AddObjects(status, c.replica, nil, verdictNow)
 		}
-		AddOwnOutage(status, c.noded)
+		AddOwnOutage(status, c.lapse)
 		checkOutage(t, status, c.states, c.problem)
 	}
 }

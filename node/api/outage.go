@@ -69,7 +69,7 @@ func showDuringOutage(m *member.Member, g *apipb.GroupInfo) (isHolding bool) {
 	if g == nil || m.HasQuorum() {
 		return false
 	}
-	noded := m.NodedStatus()
-	answer.AddOwnOutageToGroup(g, m.ID.NodeName, noded)
-	return answer.InLapse(noded) && noded.Holding
+	lapse := member.LapseOf(m.NodedStatus())
+	answer.AddOwnOutageToGroup(g, m.ID.NodeName, lapse)
+	return lapse != nil && lapse.Holding
 }

@@ -6,6 +6,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster/answer"
 	"quorate/cluster/rules/notify"
 	"quorate/node/noded/keeperpb"
 )
@@ -43,4 +44,15 @@ func (m *Member) Observe() notify.Observation {
 		}
 	}
 	return seen
+}
+
+// LapseOf returns the lapse in a status of noded, which may be nil. It returns nil unless the node runs without a lease from the leader.
+func LapseOf(noded *keeperpb.StatusResponse) *answer.Lapse {
+	if noded.GetState() != "active" || !noded.Holding && (noded.Lapse == nil || noded.Lapse.Over) {
+		return nil
+	}
+	return &answer.Lapse{
+		Node: noded.NodeId, Epoch: noded.NodeEpoch, Length: time.Duration(noded.Lapse.GetLengthMs()) * time.Millisecond,
+		Holding: noded.Holding, HeldVMs: noded.Lapse.GetHeldMachines(), UnleasedVolumes: noded.UnleasedVolumes,
+	}
 }

@@ -22,7 +22,7 @@ func (m *Member) StatusWithVerdict(stale bool) *apipb.StatusResponse {
 	res := m.statusOf(s)
 	res.Stale = stale
 	if stale {
-		answer.AddOwnOutage(res, m.NodedStatus())
+		answer.AddOwnOutage(res, LapseOf(m.NodedStatus()))
 	}
 	answer.AddVerdict(res, s, time.Now())
 	return res

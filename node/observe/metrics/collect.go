@@ -180,7 +180,7 @@ func (s *sample) silence(db *pb.State, n *pb.Node) {
 // about itself also without a quorum.
 func (s *sample) outageOf(owner *pb.Node, self uint64) (inLapse, holds bool) {
 	if owner.GetId() == self && s.noded != nil {
-		return answer.InLapse(s.noded), s.noded.Holding
+		return member.LapseOf(s.noded) != nil, s.noded.Holding
 	}
 	return owner.GetSilence() != nil, owner.GetSilence() != nil && !cluster.IsIsolated(owner)
 }
@@ -243,7 +243,7 @@ func (s *sample) keeper() {
 		return
 	}
 	s.gauge(holding, boolValue(st.Holding))
-	s.gauge(lapseLength, boolValue(answer.InLapse(st))*(time.Duration(st.Lapse.GetLengthMs())*time.Millisecond).Seconds())
+	s.gauge(lapseLength, boolValue(member.LapseOf(st) != nil)*(time.Duration(st.Lapse.GetLengthMs())*time.Millisecond).Seconds())
 	s.gauge(leased, boolValue(st.Lease.GetValid()))
 	s.gauge(remaining, (time.Duration(st.Lease.GetRemainingMs()) * time.Millisecond).Seconds())
 	for _, v := range st.Volumes {
