@@ -262,35 +262,52 @@ func TestEveryPackageHasOneDoc(t *testing.T) {
 // handlerParameter matches a function that takes a request or a stream of the RPC server.
 var handlerParameter = regexp.MustCompile(`(?m)^func [^{]*\w \*connect\.(Request|ServerStream|ClientStream|BidiStream)\[`)
 
+// withHandlers lists the packages in node that have the RPC handlers of a subject.
+var withHandlers = []string{"vms", "sites", "backups", "imports", "servers", "storage", "users", "observe"}
+
+// nodeSources returns the source files of a package in node by their paths, without its tests. It fails if there are none.
+func nodeSources(t *testing.T, dir string) map[string][]byte {
+	t.Helper()
+	files, _ := filepath.Glob("../node/" + dir + "/*.go")
+	sources := map[string][]byte{}
+	for _, file := range files {
+		if strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sources[file] = source
+	}
+	if len(sources) == 0 {
+		t.Errorf("node/%s has no files", dir)
+	}
+	return sources
+}
+
 func TestMemberHasNoHandlers(t *testing.T) {
-	for dir, want := range map[string]bool{"../node/api": true, "../node/member": false} {
-		files, _ := filepath.Glob(dir + "/*.go")
-		found := slices.DeleteFunc(files, func(file string) bool {
-			source, err := os.ReadFile(file)
-			return err == nil && !handlerParameter.Match(source) || strings.HasSuffix(file, "_test.go") || filepath.Base(file) == "deprecated.go"
-		})
-		if (len(found) > 0) != want {
-			t.Errorf("%s has RPC handlers in %v; they belong in node/api, and only there", dir, found)
+	for _, dir := range append([]string{"api", "member"}, withHandlers...) {
+		var found []string
+		for file, source := range nodeSources(t, dir) {
+			if handlerParameter.Match(source) {
+				found = append(found, file)
+			}
+		}
+		if (len(found) > 0) != slices.Contains(withHandlers, dir) {
+			t.Errorf("node/%s has RPC handlers in %v; they belong in the packages %v, and only there", dir, found, withHandlers)
 		}
 	}
 }
 
-// handlerCall matches a call of a handler on the receiver that has all handlers, with an envelope made for it.
+// handlerCall matches a call of a handler on the receiver that has the handlers, with an envelope made for it.
 var handlerCall = regexp.MustCompile(`\bh\.(\w+\.)?[A-Z]\w*\(\w+,\s+connect\.NewRequest\(.*`)
 
 // A handler that calls another one bypasses the interceptors, and hides that the two share an operation.
 func TestNoHandlerCallsAnother(t *testing.T) {
-	for _, dir := range []string{"api", "backups", "sites"} {
-		files, _ := filepath.Glob("../node/" + dir + "/*.go")
-		if len(files) == 0 {
-			t.Errorf("node/%s has no files", dir)
-		}
-		for _, file := range files {
-			source, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if call := handlerCall.Find(source); call != nil && !strings.HasSuffix(file, "_test.go") {
+	for _, dir := range append([]string{"api"}, withHandlers...) {
+		for file, source := range nodeSources(t, dir) {
+			if call := handlerCall.Find(source); call != nil {
 				t.Errorf("%s has %s; move what the two handlers share into a function", file, call)
 			}
 		}

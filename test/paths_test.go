@@ -14,10 +14,13 @@ import (
 
 // handlesUserPaths lists the packages, with those below them, in which root handles paths that users can shape.
 var handlesUserPaths = []string{
-	"node/agent", "node/api", "node/agent/checkpoint", "node/agent/fill", "node/member", "node/provision/provisioner",
-	"node/imports/vmimport", "csv/directory", "protection/capture",
+	"node/agent", "node/api", "node/member", "node/provision/provisioner", "node/imports/vmimport", "node/observe/tagview", "node/vms",
+	"csv/directory", "protection/capture",
 	"resources/filesystem", "resources/media", "resources/share", "resources/vm",
 }
+
+// handlersWithUserPaths lists more such packages, without those below them.
+var handlersWithUserPaths = []string{"node/imports", "node/observe", "node/servers", "node/storage", "node/users"}
 
 // followsLinks lists the functions that open or mount whatever a path leads to.
 var followsLinks = []string{
@@ -34,12 +37,12 @@ var opensOwnPaths = map[string][]string{
 		"resources/vm/process/freeze.go", "resources/vm/process/standing.go", "resources/vm/process/threads.go", "resources/vm/tap/tap.go",
 	},
 	"files of the node's packages and configuration": {
-		"node/agent/machine_id.go", "node/api/node.go", "resources/vm/firmware.go", "resources/vm/firmware/firmware.go",
+		"node/agent/machine_id.go", "node/servers/node.go", "resources/vm/firmware.go", "resources/vm/firmware/firmware.go",
 		"resources/vm/variables.go:templateFor",
 	},
-	"the daemon's own state": {"node/agent/update.go", "node/api/creating.go", "node/agent/fill/worker.go"},
+	"the daemon's own state": {"node/agent/update.go", "node/servers/creating.go", "node/agent/fill/worker.go"},
 	"the run directory of a VM, which is sealed before the guest runs": {
-		"node/api/vm.go:tail", "resources/vm/args.go:args", "resources/vm/logfile/logfile.go", "resources/vm/own.go",
+		"node/vms/vm.go:tail", "resources/vm/args.go:args", "resources/vm/logfile/logfile.go", "resources/vm/own.go",
 		"resources/vm/paths.go", "resources/vm/process.go", "resources/vm/restore.go:withQEMUMessage", "resources/vm/source.go",
 		"resources/vm/spawn.go", "resources/vm/start.go:replaceRunFile", "resources/vm/start.go:loadRecord", "resources/vm/tpm.go",
 	},
@@ -58,9 +61,16 @@ func TestUserPathsAreOpenedByDescriptor(t *testing.T) {
 			unused[place] = true
 		}
 	}
-	for _, p := range packages(t) {
+	all := packages(t)
+	for _, dir := range slices.Concat(handlesUserPaths, handlersWithUserPaths) {
+		if !slices.ContainsFunc(all, func(p pkg) bool { return p.ImportPath == module+dir }) {
+			t.Errorf("%s is listed as handling the paths of users, but there is no such package", dir)
+		}
+	}
+	for _, p := range all {
 		dir := strings.TrimPrefix(p.ImportPath, module)
-		if !slices.ContainsFunc(handlesUserPaths, func(top string) bool { return strings.HasPrefix(dir+"/", top+"/") }) {
+		isBelow := slices.ContainsFunc(handlesUserPaths, func(top string) bool { return isWithin(dir, top) })
+		if !isBelow && !slices.Contains(handlersWithUserPaths, dir) {
 			continue
 		}
 		for _, name := range p.GoFiles {

@@ -1,7 +1,7 @@
 // Package answer builds API responses from the database state, with one function for each kind of response.
 // It makes no calls to other nodes or daemons.
 //
-// It is used by node/api and node/member.
+// It is used by clusterd's RPC handlers and by node/member.
 package answer
 
 import (

@@ -3,7 +3,7 @@
 // migrations, storage moves, saved states, checkpoints, backups and the trash.
 //
 // node/clusterd starts the agent and connects it to consensus (see Cluster). The packages that serve requests,
-// such as node/api and node/member, call it for information that only this node has: ISO images, VM
+// such as node/vms and node/member, call it for information that only this node has: ISO images, VM
 // settings and CPU features. The agent makes no cluster-wide decisions, and no workload depends on it: noded
 // owns the volumes and the lease, and QEMU runs the VMs, so the agent may restart at any time.
 //

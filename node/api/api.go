@@ -1,9 +1,8 @@
-// Package api is clusterd's RPC layer: it authorizes a request, executes it and builds the response.
+// Package api is the door to clusterd's RPC handlers: it routes a request, authorizes and limits it, and records it.
 //
-// The rule for what belongs where: api has the RPC handlers, except those of backups and of replicas, which it embeds from
-// node/backups and node/sites. No handler calls another. node/member has the operations and queries that handlers
-// share, and knows no RPC envelope of a caller. node/provision has the procedure that puts a VM on a volume.
-// cluster/answer converts the database's state into response messages.
+// The rule for what belongs where: each subject has its handlers in its own package, such as node/vms or node/storage, and API embeds
+// them. No handler calls another. node/member has the operations and queries that several subjects share, and knows no RPC envelope of a
+// caller. node/provision has the procedure that puts a VM on a volume. cluster/answer converts the database's state into response messages.
 //
 // node/clusterd serves this API on the node's TLS port and on a socket for root. The .proto states beside each
 // rpc which roles may call it, and package access enforces that. Checks that depend on the contents of a
@@ -13,67 +12,56 @@
 package api
 
 import (
-	"context"
-	"sync"
-	"time"
-	"uuid"
+	"connectrpc.com/connect"
 
-	"quorate/cluster/api/apipb"
-	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/trust"
 	"quorate/internal/bounded"
 	"quorate/node/agent"
-	"quorate/node/agent/fill"
 	"quorate/node/backups"
-	"quorate/node/imports/estate"
-	"quorate/node/imports/rehearsal"
+	"quorate/node/imports"
 	"quorate/node/link/peer"
 	"quorate/node/member"
+	"quorate/node/member/handler"
 	"quorate/node/noded/keeperpb/keeperpbconnect"
-	"quorate/node/observe/history"
+	"quorate/node/observe"
 	"quorate/node/observe/record"
 	"quorate/node/provision/quota"
+	"quorate/node/servers"
 	"quorate/node/servers/consolecert"
 	"quorate/node/servers/images"
 	"quorate/node/servers/networks"
 	"quorate/node/servers/upkeep"
 	"quorate/node/sites"
+	"quorate/node/storage"
+	"quorate/node/users"
 	"quorate/node/users/signin"
+	"quorate/node/vms"
 )
 
 // Node is the clusterd that serves the API.
 type Node interface {
+	servers.Node
 	// Joined returns the node's running membership, or the reason why it is not running. Both are nil if the
 	// node is not in a cluster.
 	Joined() (*member.Member, error)
-	// Found makes the node the first member of a new cluster with the given database format.
-	Found(ctx context.Context, name string, format uint32) error
-	// Join makes the node the member that the request describes.
-	Join(ctx context.Context, r *apipb.JoinRequest) error
-	// Force starts a new incarnation of the cluster from the node's state, if m is still its membership.
-	Force(m *member.Member) error
-	// Leave removes the node, the last member of m's cluster, from that cluster.
-	Leave(m *member.Member)
 }
 
 // Config holds the dependencies of the API.
 type Config struct {
-	Node
-	*agent.Server
+	Node      Node
+	Server    *agent.Server
 	Self      *trust.Self
 	Enrolment *peer.Enrolment
 	// Leases serves the nodes' lease requests.
 	Leases keeperpbconnect.LeaseServiceHandler
-	// Console is set before the first request.
-	Console Console
 	// Quotas has the reservations of the calls in progress. The caller of New runs its Sweep.
 	Quotas *quota.Keeper
 	// SignIn checks the passwords of users.
 	SignIn *signin.Service
 	// Record gets the calls of users.
 	Record *record.Recorder
-	// History has this node's copy of the history of load. Its Store is nil while the node is in no cluster.
-	History interface{ Store() *history.Store }
+	// History has this node's copy of the history of load.
+	History observe.History
 	// Networks changes this server's networks.
 	Networks *networks.Local
 	// Appliance has this server's images and boot disks.
@@ -85,28 +73,30 @@ type Config struct {
 
 // API implements the services of apipb.
 type API struct {
-	Config
-	*backups.Handlers
+	vmHandlers
 	*sites.Sites
-	// Rehearsals has this node's rehearsals. The caller of New runs it.
-	Rehearsals rehearsal.Node
-	// instance distinguishes this process from every other clusterd, even one with the same identity on a
-	// clone of this server.
-	instance      string
-	validations   slots
-	streams       bounded.Allowances
-	copies        imageCopies
-	imports       fill.Imports
-	readings      estate.Readings
-	uploads       uploadTasks
-	vmTraffic     trafficMeter
-	confirmations confirmations
-	recent        struct {
-		sync.Mutex
-		facts *pb.NodeFacts // facts and at are guarded by the mutex
-		at    time.Time
-	}
+	backupHandlers
+	importHandlers
+	serverHandlers
+	storageHandlers
+	userHandlers
+	observeHandlers
+
+	conf    Config
+	member  handler.Membership
+	streams bounded.Allowances
 }
+
+// A struct cannot embed two types with the same name, so each subject's Handlers is wrapped in a type with a name of its own.
+type (
+	vmHandlers      struct{ *vms.Handlers }
+	backupHandlers  struct{ *backups.Handlers }
+	importHandlers  struct{ *imports.Handlers }
+	serverHandlers  struct{ *servers.Handlers }
+	storageHandlers struct{ *storage.Handlers }
+	userHandlers    struct{ *users.Handlers }
+	observeHandlers struct{ *observe.Handlers }
+)
 
 // New returns the API of a node.
 func New(conf Config) *API {
@@ -114,10 +104,10 @@ func New(conf Config) *API {
 		conf.Quotas = &quota.Keeper{}
 	}
 	if conf.Networks == nil {
-		conf.Networks = &networks.Local{Joined: func() (*member.Member, error) { return conf.Joined() }}
+		conf.Networks = &networks.Local{Joined: func() (*member.Member, error) { return conf.Node.Joined() }}
 	}
 	if conf.Appliance == nil {
-		conf.Appliance = images.New("", "", func() (*member.Member, error) { return conf.Joined() })
+		conf.Appliance = images.New("", "", func() (*member.Member, error) { return conf.Node.Joined() })
 	}
 	if conf.Upkeep == nil {
 		conf.Upkeep = &upkeep.Server{}
@@ -128,8 +118,31 @@ func New(conf Config) *API {
 	if conf.Record == nil {
 		conf.Record = record.NewRecorder("", "") // it joins no cluster, and so writes nothing
 	}
-	h := &API{Config: conf, instance: uuid.New().String(), validations: make(slots, maxValidations)}
-	h.Handlers = backups.New(h.member)
+	h, copies := &API{conf: conf, member: membershipOf(conf.Node)}, &vms.ImageCopies{}
+	h.vmHandlers.Handlers = vms.New(h.member, copies, checkGuestOutput)
+	h.backupHandlers.Handlers = backups.New(h.member)
 	h.Sites = sites.New(h.member)
+	h.importHandlers.Handlers = imports.New(h.member, copies.BeginTask)
+	h.serverHandlers.Handlers = servers.New(h.member, conf.Server, servers.Config{
+		Node: conf.Node, Local: h, Self: conf.Self, Enrolment: conf.Enrolment, SignIn: conf.SignIn,
+		Networks: conf.Networks, Appliance: conf.Appliance, Upkeep: conf.Upkeep, Acme: conf.Acme,
+	})
+	h.storageHandlers.Handlers = storage.New(h.member, conf.Server)
+	h.userHandlers.Handlers = users.New(h.member, conf.Server, conf.Enrolment, conf.SignIn)
+	h.observeHandlers.Handlers = observe.New(h.member, conf.Server, conf.Record, conf.History)
 	return h
+}
+
+// membershipOf gives the reasons why a node has no membership their RPC codes.
+func membershipOf(n Node) handler.Membership {
+	return func() (*member.Member, error) {
+		m, fault := n.Joined()
+		switch {
+		case m != nil:
+			return m, nil
+		case fault != nil:
+			return nil, connect.NewError(connect.CodeUnavailable, fault)
+		}
+		return nil, handler.ErrUnjoined
+	}
 }

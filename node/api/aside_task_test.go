@@ -69,7 +69,7 @@ func TestVerificationIsATask(t *testing.T) {
 
 func TestUploadIsATask(t *testing.T) {
 	r := newSourceRig(t)
-	service, ctx := uploadService{r.h}, t.Context()
+	service, ctx := r.h, t.Context()
 	data := []byte("an image")
 	sum := sha256.Sum256(data)
 	begin := func(name string) *apipb.UploadWriteRequest {
@@ -91,10 +91,9 @@ func TestUploadIsATask(t *testing.T) {
 	chunk = begin("second.iso")
 	r.must(r.root.TaskCancel(ctx, connect.NewRequest(&apipb.TaskRequest{Id: r.awaitTask("upload", "running").Id})))
 	r.awaitTask("upload", "cancelled")
-	wait.For(t, "the node has noticed the cancellation", func() bool {
-		r.h.uploads.mu.Lock()
-		defer r.h.uploads.mu.Unlock()
-		return r.h.uploads.open[chunk.Id] == nil
+	wait.For(t, "the node has discarded the cancelled upload", func() bool {
+		res, err := service.UploadList(ctx, connect.NewRequest(&apipb.UploadListRequest{}))
+		return err == nil && len(res.Msg.Uploads) == 0
 	})
 	wantError(t, "a chunk of a cancelled upload", errorOf(service.UploadWrite(ctx, connect.NewRequest(chunk))), connect.CodeNotFound)
 

@@ -19,7 +19,7 @@ func TestForwardedRequestIsRootsOnlyIfRootMadeIt(t *testing.T) {
 		return access.Guard(handler, func(*http.Request) (access.Caller, error) { return caller, nil })
 	}
 	s1 := httptest.NewServer(guard(access.Caller{Role: access.Node, Node: 2}, func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprint(w, rig.h.askedByRoot(r.Context()))
+		fmt.Fprint(w, rig.h.member.AskedByRoot(r.Context()))
 	}))
 	defer s1.Close()
 	url := s1.URL + apipbconnect.ClusterServiceVmChangeProcedure

@@ -2,120 +2,54 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
-	"strings"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/internal/bounded"
-	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/node/api/limit"
-	"quorate/node/imports/estate"
 	"quorate/node/link/peer"
-	"quorate/node/localdb"
-	"quorate/node/member"
+	"quorate/node/member/handler"
 	"quorate/node/noded/keeperpb/keeperpbconnect"
+	"quorate/node/servers"
 )
 
 // Services returns the handler for all of clusterd's services. access.Guard decides who may call what.
 func (h *API) Services() http.Handler {
 	mux := http.NewServeMux()
-	enrolPath, enrol := apipbconnect.NewEnrolmentServiceHandler(peer.LimitEnrolment(h.Enrolment), bounded.Requests(maxEnrolRequest),
+	enrolPath, enrol := apipbconnect.NewEnrolmentServiceHandler(peer.LimitEnrolment(h.conf.Enrolment), bounded.Requests(maxEnrolRequest),
 		connect.WithInterceptors(rpcerr.Codes{}, limit.Interceptor{}))
 	mux.Handle(enrolPath, http.MaxBytesHandler(enrol, maxEnrolRequest))
-	loginPath, login := apipbconnect.NewLoginServiceHandler(accountService{h}, bounded.Requests(maxEnrolRequest),
+	loginPath, login := apipbconnect.NewLoginServiceHandler(h, bounded.Requests(maxEnrolRequest),
 		connect.WithInterceptors(rpcerr.Codes{}, limit.Interceptor{}, errorCodes()))
 	mux.Handle(loginPath, http.MaxBytesHandler(login, maxEnrolRequest))
 	opts := h.options()
-	mux.Handle(apipbconnect.NewAccountServiceHandler(accountService{h}, opts))
+	mux.Handle(apipbconnect.NewAccountServiceHandler(h, opts))
 	mux.Handle(apipbconnect.NewNodeServiceHandler(h, opts))
 	mux.Handle(apipbconnect.NewClusterServiceHandler(h, opts))
-	mux.Handle(apipbconnect.NewInventoryServiceHandler(inventoryService{h}, opts))
-	mux.Handle(apipbconnect.NewHealthServiceHandler(healthService{h}, opts))
-	mux.Handle(apipbconnect.NewHistoryServiceHandler(historyService{h}, opts))
-	mux.Handle(apipbconnect.NewRehearsalServiceHandler(rehearsalService{h}, opts))
-	mux.Handle(apipbconnect.NewSpaceServiceHandler(spaceService{h}, opts))
-	mux.Handle(apipbconnect.NewRecordServiceHandler(recordService{h}, opts))
+	mux.Handle(apipbconnect.NewInventoryServiceHandler(h, opts))
+	mux.Handle(apipbconnect.NewHealthServiceHandler(h, opts))
+	mux.Handle(apipbconnect.NewHistoryServiceHandler(h, opts))
+	mux.Handle(apipbconnect.NewRehearsalServiceHandler(h, opts))
+	mux.Handle(apipbconnect.NewSpaceServiceHandler(h, opts))
+	mux.Handle(apipbconnect.NewRecordServiceHandler(h, opts))
 	mux.Handle(apipbconnect.NewFailoverServiceHandler(h.Sites, opts))
-	mux.Handle(apipbconnect.NewNotificationServiceHandler(notificationService{h}, opts))
-	mux.Handle(apipbconnect.NewOwnerServiceHandler(ownerService{h}, opts))
-	mux.Handle(apipbconnect.NewSetupServiceHandler(setupService{h}, opts))
-	mux.Handle(apipbconnect.NewServerServiceHandler(serverService{h}, opts))
-	mux.Handle(apipbconnect.NewApplianceServiceHandler(applianceService{h.Appliance}, opts))
-	mux.Handle(apipbconnect.NewCertificateServiceHandler(certificateService{h}, opts))
-	mux.Handle(apipbconnect.NewNetworkPlanServiceHandler(networkPlanService{h.Networks, h}, opts))
-	mux.Handle(apipbconnect.NewEstateServiceHandler(estate.Handlers{Member: h.withTasks, Readings: &h.readings}, opts))
-	mux.Handle(apipbconnect.NewQuotaServiceHandler(quotaService{h}, opts))
-	mux.Handle(apipbconnect.NewRemovalServiceHandler(removalService{h}, opts))
-	mux.Handle(apipbconnect.NewUploadServiceHandler(uploadService{h}, opts))
-	mux.Handle(keeperpbconnect.NewLeaseServiceHandler(h.Leases, bounded.Requests(bounded.Request)))
+	mux.Handle(apipbconnect.NewNotificationServiceHandler(h, opts))
+	mux.Handle(apipbconnect.NewOwnerServiceHandler(h, opts))
+	mux.Handle(apipbconnect.NewSetupServiceHandler(h, opts))
+	mux.Handle(apipbconnect.NewServerServiceHandler(h, opts))
+	mux.Handle(apipbconnect.NewApplianceServiceHandler(servers.ApplianceService{Server: h.conf.Appliance}, opts))
+	mux.Handle(apipbconnect.NewCertificateServiceHandler(h, opts))
+	mux.Handle(apipbconnect.NewNetworkPlanServiceHandler(h.NetworkPlans(), opts))
+	mux.Handle(apipbconnect.NewEstateServiceHandler(h.Estates(), opts))
+	mux.Handle(apipbconnect.NewQuotaServiceHandler(h, opts))
+	mux.Handle(apipbconnect.NewRemovalServiceHandler(h, opts))
+	mux.Handle(apipbconnect.NewUploadServiceHandler(h, opts))
+	mux.Handle(keeperpbconnect.NewLeaseServiceHandler(h.conf.Leases, bounded.Requests(bounded.Request)))
 	return recordedServices{mux, h}
-}
-
-// ErrUnjoined is the error of most requests on a node that is not in a cluster.
-var ErrUnjoined = connect.NewError(connect.CodeFailedPrecondition,
-	catalog.NotInACluster.Err())
-
-// member returns this node's running membership, or an error that explains why there is none.
-func (h *API) member() (*member.Member, error) {
-	m, fault := h.Joined()
-	switch {
-	case m != nil:
-		return m, nil
-	case fault != nil:
-		return nil, connect.NewError(connect.CodeUnavailable, fault)
-	}
-	return nil, ErrUnjoined
-}
-
-// current returns this node's running membership, or nil.
-func (h *API) current() *member.Member {
-	m, _ := h.Joined()
-	return m
-}
-
-// withErrorCode gives the cluster's errors the RPC codes by which clients distinguish them.
-func withErrorCode(err error) error {
-	var ce *connect.Error
-	if err == nil {
-		return nil
-	} else if errors.As(err, &ce) {
-		if _, whole := err.(*connect.Error); whole { //nolint:errorlint // is it wrapped?
-			return err
-		}
-		// Keep the context that was wrapped around the connect error.
-		out := connect.NewError(ce.Code(), rpcerr.TextOf(err).Err())
-		for _, d := range ce.Details() {
-			out.AddDetail(d)
-		}
-		return out
-	}
-	var q *localdb.QuorumError
-	if errors.As(err, &q) {
-		ce = connect.NewError(connect.CodeUnavailable, err)
-		if d, derr := connect.NewErrorDetail(&apipb.QuorumLost{
-			Have: int32(q.Have), Needed: int32(q.Needed), Total: int32(q.Total),
-		}); derr == nil {
-			ce.AddDetail(d)
-		}
-		return ce
-	}
-	var r *localdb.RefusedError
-	if errors.As(err, &r) {
-		return connect.NewError(refusalCodes[r.Code], err)
-	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		if step, wrapped := strings.CutSuffix(err.Error(), ": "+context.DeadlineExceeded.Error()); wrapped {
-			err = catalog.TimedOut.Err(step)
-		}
-		return connect.NewError(connect.CodeDeadlineExceeded, err)
-	}
-	return connect.NewError(connect.CodeUnknown, err)
 }
 
 const (
@@ -147,7 +81,7 @@ func maxRequest(call protoreflect.MethodDescriptor) int {
 	return bounded.Request
 }
 
-// errorCodes returns an interceptor that applies withErrorCode to every handler.
+// errorCodes returns an interceptor that applies handler.WithErrorCode to every handler.
 func errorCodes() connect.Interceptor { return codesInterceptor{} }
 
 type codesInterceptor struct{}
@@ -156,7 +90,7 @@ type codesInterceptor struct{}
 func (codesInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
 		res, err := next(ctx, r)
-		return res, withErrorCode(err)
+		return res, handler.WithErrorCode(err)
 	}
 }
 
@@ -168,6 +102,6 @@ func (codesInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) co
 // WrapStreamingHandler implements connect.Interceptor.
 func (codesInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
-		return withErrorCode(next(ctx, conn))
+		return handler.WithErrorCode(next(ctx, conn))
 	}
 }

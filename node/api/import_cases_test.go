@@ -146,7 +146,7 @@ func TestImportIsRightOrRefused(t *testing.T) {
 		for name := range strings.FieldsSeq(c.files) {
 			q.Files = append(q.Files, in.at(name))
 		}
-		res, err := imports(t, r.root, q)
+		res, err := importVM(t, r.root, q)
 		said := fmt.Sprint("firmware ", res.GetFirmware(), " ", res.GetLeft())
 		if err != nil {
 			said = err.Error()
@@ -201,7 +201,7 @@ virtualHW.version = "19"
 uuid.bios = "00 11 22 33 44 55 66 77-88 99 aa bb cc dd ee ff"
 vtpm.present = "TRUE"
 ethernet0.present = "TRUE"`, "system.vmdk")
-	res, err := imports(t, r.root, &apipb.VmImportRequest{
+	res, err := importVM(t, r.root, &apipb.VmImportRequest{
 		Files: []string{in.at("m.vmx")}, Networks: []*apipb.ImportNetwork{{Network: bridge(t)}}, CpuModel: "x86-64-v3",
 		Hardware: &apipb.VmHardware{
 			Os: "Windows", Firmware: "uefi", SecureBoot: new(true), Tpm: new(false), Sockets: 2, DiskBus: "scsi", CardModel: "virtio",

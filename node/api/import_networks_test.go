@@ -45,7 +45,7 @@ func TestImportMapsVLANsAndSetsTheIdentity(t *testing.T) {
 		c.q.Name = fmt.Sprint("case", i)
 		c.q.Files = []string{file}
 		c.q.Networks = append(c.q.Networks, to("", nil, "Plain")...)
-		res, err := imports(t, r.root, c.q)
+		res, err := importVM(t, r.root, c.q)
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = importedIdentity(t, res)

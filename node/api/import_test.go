@@ -70,7 +70,7 @@ func bridge(t *testing.T) string {
 	return b.Name
 }
 
-func imports(t *testing.T, c apipbconnect.ClusterServiceClient, q *apipb.VmImportRequest) (*apipb.VmImportResponse, error) {
+func importVM(t *testing.T, c apipbconnect.ClusterServiceClient, q *apipb.VmImportRequest) (*apipb.VmImportResponse, error) {
 	t.Helper()
 	if q.Volume == "" {
 		q.Volume = "Volume1"
@@ -106,18 +106,18 @@ func TestApplianceIsImported(t *testing.T) {
 	if _, err := r.add(t, &apipb.MediumStart{Name: "web.ova", Volume: "Volume1"}, ova.String(), true); err != nil {
 		t.Fatal(err)
 	}
-	plan, err := imports(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}, Check: true})
+	plan, err := importVM(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}, Check: true})
 	if err != nil || len(plan.Needs) != 1 || !strings.Contains(plan.Needs[0], "--network 'VM Network=br0'") || plan.Name != "web1" ||
 		plan.Disks[0].Size != 2<<20 || plan.Disks[0].Bus != vm.SATA {
 		t.Fatalf("VmImport with Check = %v, %v; want web1 with a 2 MiB SATA disk and one missing network", plan, err)
 	}
-	_, err = imports(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}})
+	_, err = importVM(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}})
 	wantError(t, "without a network", err, connect.CodeInvalidArgument, "VM Network")
 	if made, _ := filepath.Glob(filepath.Join(r.storage, "Volume1", "[^.]*")); len(made) > 0 {
 		t.Errorf("files after the check and the refused import = %q, want none", made)
 	}
 	chosen := []*apipb.ImportNetwork{{From: "vm network", Network: lan}}
-	if _, err = imports(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}, Networks: chosen}); err != nil {
+	if _, err = importVM(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}, Networks: chosen}); err != nil {
 		t.Fatal(err)
 	}
 	s, err := vm.Load(filepath.Join(r.storage, "Volume1/web1"))
@@ -128,7 +128,7 @@ func TestApplianceIsImported(t *testing.T) {
 	if got, err := os.ReadFile(filepath.Join(r.storage, "Volume1/web1/disk0.raw")); err != nil || !bytes.Equal(got, disk) {
 		t.Errorf("imported disk = %d bytes, %v, want the %d bytes of the appliance's disk", len(got), err, len(disk))
 	}
-	_, err = imports(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}, Networks: chosen})
+	_, err = importVM(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}, Networks: chosen})
 	wantError(t, "twice", err, connect.CodeFailedPrecondition, "`clusterctl vm add web1`")
 }
 
@@ -157,7 +157,7 @@ func TestMachineIsImportedWithTheFilesBesideIt(t *testing.T) {
 			q.Os = "Windows"
 			q.Firmware = "BIOS"
 		}
-		if _, err := imports(t, r.root, q); err != nil {
+		if _, err := importVM(t, r.root, q); err != nil {
 			t.Errorf("VmImport of %s = %v, want nil", name, err)
 			continue
 		}
@@ -192,7 +192,7 @@ func TestImportLeadsToNoOtherFile(t *testing.T) {
 				clients = append(clients, r.admin)
 			}
 			for i, c := range clients {
-				_, err := imports(t, c, &apipb.VmImportRequest{Files: []string{filepath.Join(dir, "m.xml")}, Check: true})
+				_, err := importVM(t, c, &apipb.VmImportRequest{Files: []string{filepath.Join(dir, "m.xml")}, Check: true})
 				if says == "" && err != nil || says != "" && (err == nil || !strings.Contains(err.Error(), says)) {
 					t.Errorf("caller %d, %s in %s: %v, want %q", i, named, dir, err, says)
 				}
@@ -200,7 +200,7 @@ func TestImportLeadsToNoOtherFile(t *testing.T) {
 		}
 	}
 	for _, path := range []string{r.secret, filepath.Join(folder, "web disk.vmdk")} {
-		_, err := imports(t, r.admin, &apipb.VmImportRequest{Files: []string{path}, MemoryMib: 64})
+		_, err := importVM(t, r.admin, &apipb.VmImportRequest{Files: []string{path}, MemoryMib: 64})
 		wantError(t, path, err, connect.CodePermissionDenied, "media add")
 	}
 }
@@ -244,11 +244,11 @@ func TestImportRejectsFilesThatAreNotAVM(t *testing.T) {
 			"did you mean uefi",
 		},
 	} {
-		_, err := imports(t, r.root, c.q)
+		_, err := importVM(t, r.root, c.q)
 		wantError(t, c.what, err, c.code, c.says)
 	}
 	r.state(func(s *pb.State) { s.Cluster.Format = cluster.MachineFormat - 1 })
-	_, err := imports(t, r.root, &apipb.VmImportRequest{Files: []string{at("m.ovf")}})
+	_, err := importVM(t, r.root, &apipb.VmImportRequest{Files: []string{at("m.ovf")}})
 	wantError(t, "an older cluster", err, connect.CodeFailedPrecondition, "clusterctl cluster upgrade")
 }
 

@@ -28,6 +28,7 @@ import (
 	"quorate/node/member"
 	"quorate/node/noded/keeperpb/keeperpbconnect"
 	"quorate/node/options"
+	"quorate/node/servers"
 	"quorate/resources/vm"
 )
 
@@ -43,7 +44,7 @@ type mediaRig struct {
 
 // joined is a fake Node with a fixed membership.
 type joined struct {
-	Node
+	servers.Node
 	m *member.Member
 }
 
@@ -92,7 +93,7 @@ func newMediaRig(t *testing.T) *mediaRig {
 		t.Fatal(err)
 	}
 	h := New(Config{Node: joined{m: r.m}, Server: server, Enrolment: enrolment, Leases: keeperpbconnect.UnimplementedLeaseServiceHandler{}})
-	r.h = h
+	r.h, r.m.Local = h, h
 	r.root = serveAs(t, h, access.Caller{Role: access.Root})
 	r.admin = serveAs(t, h, access.Caller{Role: access.Administrator, User: "anna"})
 	r.member = serveAs(t, h, access.Caller{Role: access.Node, Node: 2})
@@ -423,24 +424,6 @@ func TestUnsuitableFilesAreRefused(t *testing.T) {
 	if err := unix.Access(filepath.Join(r.storage, "Volume1/web"), unix.F_OK); err == nil {
 		t.Error("a VM was created from an unsuitable file")
 	}
-}
-
-// TestImageCopyReportsProgress checks that the copy of an image reports its progress until it ends.
-func TestImageCopyReportsProgress(t *testing.T) {
-	r := newMediaRig(t)
-	far := func(copied, total int64) {
-		t.Helper()
-		res, err := r.admin.VmCreateProgress(t.Context(), connect.NewRequest(&apipb.VmCreateProgressRequest{Name: "web"}))
-		if err != nil || res.Msg.Copied != copied || res.Msg.Total != total {
-			t.Errorf("%v, %v, want %d of %d", res, err, copied, total)
-		}
-	}
-	copied, over := r.h.copies.begin("web")
-	far(0, 0)
-	copied(5, 9)
-	far(5, 9)
-	over()
-	far(0, 0)
 }
 
 // TestCreateErrorsHaveRemedies checks that a failed VmCreate says what is wrong and what to do instead.

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"strings"
 
 	"connectrpc.com/connect"
 
@@ -13,6 +12,7 @@ import (
 	"quorate/internal/rpcerr"
 	"quorate/node/agent/witnessdir"
 	"quorate/node/member"
+	"quorate/node/vms"
 	"quorate/resources"
 )
 
@@ -41,22 +41,6 @@ func (h *API) privileged(next connect.UnaryFunc) connect.UnaryFunc {
 	}
 }
 
-// askedByRoot reports whether root on a node, or an owner as root, has made a request, here or on the node that forwards it. A node
-// vouches only for its own root.
-func (h *API) askedByRoot(ctx context.Context) (is bool) {
-	caller := access.CallerOf(ctx)
-	if caller.Role == access.Node && caller.Owner {
-		return true
-	}
-	node, named := strings.CutPrefix(caller.For, "root@")
-	m := h.current()
-	if caller.Role != access.Node || !named || caller.ForUser || m == nil {
-		return caller.Role == access.Root
-	}
-	m.DB.View(func(s *pb.State) { is = s.Nodes[caller.Node].GetName() == node })
-	return is
-}
-
 // harmlessResource refuses resource settings that only root may make. It writes the resource's type into the
 // request, so that the database refuses the command if the local replica was stale and the type differs.
 func (h *API) harmlessResource(ctx context.Context, r *apipb.ResourceSetRequest) error {
@@ -80,7 +64,7 @@ func (h *API) harmlessResource(ctx context.Context, r *apipb.ResourceSetRequest)
 		if err := m.Barrier(ctx); err != nil {
 			return err
 		}
-		return m.PlacesAllowed(resourceSet(r))
+		return m.PlacesAllowed(vms.ResourceCommand(r))
 	}
 	if typ.Harmless(r.Settings) {
 		return nil

@@ -18,7 +18,9 @@ import (
 	"quorate/cluster/trust"
 	"quorate/internal/rpcerr"
 	"quorate/internal/secret"
+	"quorate/node/member/handler"
 	"quorate/node/observe/record"
+	"quorate/node/servers"
 )
 
 // startedAfter is the duration from which a call also gets an entry while it runs. Its node may fail before it ends.
@@ -61,7 +63,7 @@ func (h *API) beginRecording(
 	if !isRecorded(call, caller, request) {
 		return nil
 	}
-	e := &apipb.RecordEntry{Type: record.Call, Action: string(call.Name()), User: caller.AskedBy(h.Opt.Name)}
+	e := &apipb.RecordEntry{Type: record.Call, Action: string(call.Name()), User: caller.AskedBy(h.conf.Server.Opt.Name)}
 	switch {
 	case caller.Role == access.Root && !caller.Owner && caller.Browser == "":
 		e.Via = record.ViaSocket
@@ -70,7 +72,7 @@ func (h *API) beginRecording(
 	default:
 		e.Via, e.Address = record.ViaAPI, record.HostOf(address)
 	}
-	c := &recordedCall{recorder: h.Record, entry: e}
+	c := &recordedCall{recorder: h.conf.Record, entry: e}
 	if request != nil {
 		record.SetRequest(e, withoutEnrolmentLines(request))
 		c.secrets = secret.Values(request)
@@ -87,7 +89,7 @@ func withoutEnrolmentLines(request proto.Message) proto.Message {
 	request = proto.Clone(request)
 	nodes := request.(interface{ GetNodes() []string }).GetNodes()
 	for i, spec := range nodes {
-		nodes[i] = serverNameOf(spec)
+		nodes[i] = servers.ServerNameOf(spec)
 	}
 	return request
 }
@@ -111,7 +113,7 @@ func (c *recordedCall) end(err error) {
 	defer c.mu.Unlock()
 	c.entry.Outcome = record.OK
 	if err != nil {
-		err = withErrorCode(err)
+		err = handler.WithErrorCode(err)
 		c.entry.Outcome = outcomeOf(connect.CodeOf(err))
 		record.SetText(c.entry, rpcerr.TextOf(err), c.secrets)
 	}

@@ -11,10 +11,8 @@ import (
 
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
-	pb "quorate/cluster/clusterpb"
 	"quorate/internal/rpcerr"
-	"quorate/node/api/tagview"
-	"quorate/node/member"
+	"quorate/node/observe/tagview"
 )
 
 // Rights by tag take two interceptors. tagChecks sees a request after its names are resolved, and refuses it unless it is about the
@@ -46,7 +44,7 @@ func (t tagChecks) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		} else if err != nil {
 			return nil, err
 		}
-		ctx, endQuota := t.h.Quotas.Enforce(ctx, m)
+		ctx, endQuota := t.h.conf.Quotas.Enforce(ctx, m)
 		defer endQuota()
 		watched, w := watchRights(ctx, m, procedure)
 		defer w.stop()
@@ -88,7 +86,7 @@ func (t tagChecks) WrapStreamingHandler(next connect.StreamingHandlerFunc) conne
 		conn = watchedConn{StreamingHandlerConn: conn, watch: w, ended: ctx.Done()}
 		if checker := t.checkerFor(w); checker != nil {
 			var endQuota func()
-			ctx, endQuota = t.h.Quotas.Enforce(ctx, m)
+			ctx, endQuota = t.h.conf.Quotas.Enforce(ctx, m)
 			defer endQuota()
 			conn = &checkedConn{StreamingHandlerConn: conn, ctx: ctx, checker: checker}
 		}
@@ -117,24 +115,6 @@ func (c *checkedConn) Receive(msg any) error {
 // tagFilter is an interceptor for the users who have no role for the whole cluster.
 type tagFilter struct{ h *API }
 
-// viewOf returns the caller's view of the database, or nil if the caller sees everything.
-func (t tagFilter) viewOf(ctx context.Context) *tagview.View {
-	caller := access.CallerOf(ctx)
-	if caller.Role != access.TagUser {
-		return nil
-	}
-	return currentView(t.h.current(), caller)
-}
-
-// currentView returns a view that shows no VM if m is nil.
-func currentView(m *member.Member, caller access.Caller) (v *tagview.View) {
-	if m == nil {
-		return tagview.Of(&pb.State{}, caller)
-	}
-	m.DB.View(func(s *pb.State) { v = tagview.Of(s, caller) })
-	return v
-}
-
 // redacted removes the names of other VMs from an error. A refusal by tagChecks names only what the caller has typed, and hiding
 // that would reveal which names exist.
 func redacted(v *tagview.View, err error) error {
@@ -152,7 +132,7 @@ func redacted(v *tagview.View, err error) error {
 func (t tagFilter) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
 		res, err := next(ctx, r)
-		v := t.viewOf(ctx)
+		v := tagview.OfCaller(ctx, t.h.member)
 		if v == nil {
 			return res, err
 		} else if err != nil {
@@ -178,8 +158,8 @@ func (t tagFilter) WrapStreamingHandler(next connect.StreamingHandlerFunc) conne
 		if access.CallerOf(ctx).Role != access.TagUser {
 			return next(ctx, conn)
 		}
-		err := next(ctx, &filteredConn{StreamingHandlerConn: conn, newView: func() *tagview.View { return t.viewOf(ctx) }})
-		return redacted(t.viewOf(ctx), err)
+		err := next(ctx, &filteredConn{StreamingHandlerConn: conn, newView: func() *tagview.View { return tagview.OfCaller(ctx, t.h.member) }})
+		return redacted(tagview.OfCaller(ctx, t.h.member), err)
 	}
 }
 

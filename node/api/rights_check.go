@@ -20,6 +20,8 @@ import (
 	"quorate/internal/message"
 	"quorate/node/agent"
 	"quorate/node/member"
+	"quorate/node/observe/tagview"
+	"quorate/node/vms"
 	"quorate/resources"
 	"quorate/resources/vm"
 )
@@ -272,7 +274,7 @@ func (c *tagChecker) checkISO(named string) error {
 	if named == "" {
 		return nil
 	}
-	meant := slices.DeleteFunc(listMedia(c.m).Media, func(m *apipb.MediumInfo) bool {
+	meant := slices.DeleteFunc(vms.ListMedia(c.m).Media, func(m *apipb.MediumInfo) bool {
 		return m.Path != named && !resources.SameLabel(m.Name, named)
 	})
 	if len(meant) == 0 || slices.ContainsFunc(meant, func(m *apipb.MediumInfo) bool { return m.Kind != "iso" }) {
@@ -285,9 +287,9 @@ func (c *tagChecker) checkTask(ctx context.Context, id uint64) error {
 	if err := c.m.Barrier(ctx); err != nil {
 		return err
 	}
-	info, _, err := findTask(c.m, id)
+	info, _, err := vms.FindTask(c.m, id)
 	switch {
-	case err != nil, !currentView(c.m, c.caller).Shows(info):
+	case err != nil, !tagview.Current(c.m, c.caller).Shows(info):
 		return refuseByTag(connect.CodeNotFound, catalog.NoSuchTask.With(id))
 	case c.needed == access.Reader, info.By == c.caller.User:
 		return nil

@@ -6,6 +6,7 @@ import (
 	"quorate/cluster/access"
 	"quorate/node/claim"
 	"quorate/node/member"
+	"quorate/node/users"
 )
 
 // withClaimCheck has the rights of a user checked again under each claim that a call takes, also on the node to which the call is
@@ -18,7 +19,7 @@ func withClaimCheck(ctx context.Context, m *member.Member, procedure string) con
 	return claim.WithCheck(ctx, func(ctx context.Context, name string) (err error) {
 		user := caller
 		if caller.Role == access.Node {
-			if user, err = rightsByName(m, caller.For); err != nil {
+			if user, err = users.RightsByName(m, caller.For); err != nil {
 				return err
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"quorate/internal/catalog"
 	"quorate/node/backups"
 	"quorate/node/member"
+	"quorate/node/observe/tagview"
 	"quorate/resources"
 )
 
@@ -70,7 +71,7 @@ func (c *tagChecker) checkBackupCancel(ctx context.Context, r *apipb.BackupCance
 	if r.Job == 0 {
 		return c.checkHighlyAvailable(ctx, r.Machine)
 	}
-	view, name := currentView(c.m, c.caller), ""
+	view, name := tagview.Current(c.m, c.caller), ""
 	c.m.DB.View(func(s *pb.State) {
 		for _, j := range answer.BackupJobs(s, time.Now()) {
 			if j.Id == r.Job && view.Shows(j) {

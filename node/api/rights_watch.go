@@ -14,6 +14,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
 	"quorate/node/member"
+	"quorate/node/users"
 )
 
 // rightsWatch ends a call when its user loses the right to it: by a revocation, by a change of roles, or by a change of a VM's tags.
@@ -111,7 +112,7 @@ func isClosed(c <-chan struct{}) bool {
 }
 
 func (w *rightsWatch) refusal() (err error) {
-	now, err := currentRights(w.m, w.caller)
+	now, err := users.CurrentRights(w.m, w.caller)
 	if err != nil {
 		return err
 	}
@@ -141,31 +142,6 @@ func (w *rightsWatch) lostGrant(now access.Caller) bool {
 
 func errRoleLost(name string, needed access.Role) error {
 	return refuseByTag(connect.CodePermissionDenied, catalog.RoleForTagLost.With(needed.Word(), name))
-}
-
-// currentRights returns a user with the rights that the database gives now.
-func currentRights(m *member.Member, user access.Caller) (access.Caller, error) {
-	if user.Certificate != nil {
-		return certifiedUser(m, user.Certificate, user.User, m.ID.Admitted(user.Certificate))
-	}
-	return rightsByName(m, user.User)
-}
-
-// rightsByName is for a user whose credential the web console or another node has checked.
-func rightsByName(m *member.Member, user string) (caller access.Caller, err error) {
-	m.DB.View(func(s *pb.State) {
-		var credential []byte
-		for _, a := range s.GetCluster().GetTrust().GetAdministrators() {
-			if a.User == user && a.RevokedMs == 0 {
-				credential = a.Certificate
-			}
-		}
-		if account := s.Accounts[user]; account != nil {
-			credential = account.Stamp
-		}
-		caller, err = userOrRoot(s, user, credential)
-	})
-	return caller, denied(err)
 }
 
 // watchedConn passes no message after the right to its stream is lost.

@@ -11,24 +11,6 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// TestDirectoryWithFilesNeedsRoot checks that a remote caller cannot make a non-empty directory a volume,
-// which would expose its files to VMs.
-func TestDirectoryWithFilesNeedsRoot(t *testing.T) {
-	r := newMediaRig(t)
-	r.m.Server.Opt.DirectoryGuard = func(string) (string, error) { return "nfs", nil }
-	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "lost+found"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.h.emptyDirectory(dir); err != nil {
-		t.Error(err)
-	}
-	if err := os.Mkdir(filepath.Join(dir, "ann"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	wantError(t, "one with files", r.h.emptyDirectory(dir), connect.CodePermissionDenied, dir, "as root on a node")
-}
-
 // TestSettingsShowNoOtherFile checks that a user who can write to a volume cannot read a server's files
 // through a symlink.
 func TestSettingsShowNoOtherFile(t *testing.T) {

@@ -45,7 +45,7 @@ func (streamLimits) WrapStreamingClient(next connect.StreamingClientFunc) connec
 func (l streamLimits) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
 		user := access.CallerOf(ctx).AskedBy("")
-		if user == "" || l.h.askedByRoot(ctx) {
+		if user == "" || l.h.member.AskedByRoot(ctx) {
 			return next(ctx, conn)
 		}
 		limit := limitOf(conn.Spec().Procedure)

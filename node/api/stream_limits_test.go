@@ -13,10 +13,11 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/node/member"
+	"quorate/node/servers"
 	"quorate/test/kit/wait"
 )
 
-type unjoinedNode struct{ Node }
+type unjoinedNode struct{ servers.Node }
 
 func (unjoinedNode) Joined() (*member.Member, error) { return nil, nil }
 
@@ -26,7 +27,7 @@ func TestStreamsAreLimitedForEachUser(t *testing.T) {
 		err := s.Send(&apipb.Chunk{})
 		<-ctx.Done()
 		return err
-	}, connect.WithInterceptors(streamLimits{&API{Config: Config{Node: unjoinedNode{}}}}))
+	}, connect.WithInterceptors(streamLimits{New(Config{Node: unjoinedNode{}})}))
 	connectAs := func(caller access.Caller) func(context.Context) error {
 		s := httptest.NewUnstartedServer(access.Guard(screen, func(*http.Request) (access.Caller, error) { return caller, nil }))
 		s.EnableHTTP2 = true

@@ -13,7 +13,7 @@ import (
 	"quorate/cluster/access"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/consensus"
-	"quorate/node/api"
+	"quorate/node/member/handler"
 	"quorate/node/noded/keeperpb"
 	"quorate/node/noded/keeperpb/keeperpbconnect"
 )
@@ -110,7 +110,7 @@ func (l nodeLeases) Renew(
 ) (*connect.Response[keeperpb.RenewResponse], error) {
 	m := l.n.current()
 	if m == nil {
-		return nil, api.ErrUnjoined
+		return nil, handler.ErrUnjoined
 	}
 	return m.leases.Renew(ctx, r)
 }

@@ -1,10 +1,10 @@
 // Package member has the operations and queries that clusterd's RPC handlers share, such as adding a node or
 // changing the quorum. Many of them propose several commands and wait for their effect.
 //
-// The rule for what belongs where: node/api, node/backups and node/sites have the RPC handlers. member has the
+// The rule for what belongs where: each subject, such as node/vms, has its RPC handlers. member has the
 // operations and queries that handlers share, and knows no RPC envelope of a caller.
 //
-// node/api and node/clusterd call this package. It decides nothing that package cluster decides: the
+// The handlers and node/clusterd call this package. It decides nothing that package cluster decides: the
 // database may refuse any command, and the steps done until then are undone or reported.
 //
 // Caveats: the local replica may be stale. Call Barrier before a read that must be current.

@@ -19,3 +19,6 @@ func (m *Member) MemberNamed(ctx context.Context, spec string) (id uint64) {
 	})
 	return id
 }
+
+// MaxNamedInEvent is how many of the objects that have left with another an event names.
+const MaxNamedInEvent = 20

@@ -1,7 +1,7 @@
 // Package depend says which objects of the database need which others, so that nothing is removed from under what needs it. It is
 // pure.
 //
-// Caveat: the database does not know what is only on a volume, such as templates and the trash. node/api adds those.
+// Caveat: the database does not know what is only on a volume, such as templates and the trash. node/storage adds those.
 package depend
 
 import (

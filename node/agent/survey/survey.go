@@ -1,7 +1,7 @@
 // Package survey checks a server's prerequisites for a cluster: a time source, name resolution of the other
 // servers, and installed programs.
 //
-// It is called by node/api, for validation. It changes nothing, except for the temporary directory of
+// It is called by node/servers, for validation. It changes nothing, except for the temporary directory of
 // ProbeTPM.
 package survey
 

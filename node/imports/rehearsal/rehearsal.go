@@ -1,6 +1,6 @@
 // Package rehearsal boots the VMs of another hypervisor from their files, and reports what it saw.
 //
-// node/api calls it. A rehearsal is a task of the node that received the request, and that node stores its report. vmimport opens
+// node/imports calls it. A rehearsal is a task of the node that received the request, and that node stores its report. vmimport opens
 // the files, and fill serves them to QEMU, read-only. All that a VM writes goes to a tmpfs of its own.
 //
 // Caveats: the files and the guests are untrusted, and any access to the files may hang. The database does not know these VMs, so

@@ -2,7 +2,7 @@
 // node/sites and node/link/sitelink. It resolves server names, provides RPC clients, and implements both
 // sides of the enrolment of an unjoined server.
 //
-// It is used by node/api, node/member and node/clusterd.
+// It is used by node/servers, node/member and node/clusterd.
 package peer
 
 import (

@@ -1,7 +1,7 @@
 // Package reach finds out whether this server reaches an address, and packets of which size get
 // there in one piece.
 //
-// It is called by node/api, for validation.
+// It is called by node/servers, for validation.
 package reach
 
 import (

@@ -1,7 +1,7 @@
 // Package collect gathers this node's diagnostics: the daemons' journal, QEMU's logs, and the configuration,
 // all without secrets. Guest output is left out.
 //
-// It is called by node/api for `clusterctl log collect`.
+// It is called by node/observe for `clusterctl log collect`.
 package collect
 
 import (

@@ -1,7 +1,7 @@
 // Package notifier delivers event notifications by e-mail and webhook while this node is the leader, and
 // writes all events to this node's log. Every node also reports its own outages (OutageReporter).
 //
-// node/clusterd runs it, and node/api uses it for test notifications. Package notify decides what is sent.
+// node/clusterd runs it, and node/observe uses it for test notifications. Package notify decides what is sent.
 // Each target has its own goroutine, so a hung target does not block the others.
 //
 // Caveats: a delivery is recorded before anything else is sent. If this node stops first, the next leader

@@ -1,7 +1,7 @@
 // Package provisioner runs the procedure of node/provision on a real server. It also has what the sources of new VMs share: the
 // choice of their volume and of their hardware.
 //
-// The request handlers of node/api, node/backups and node/sites call it, so that none of them calls another handler.
+// The request handlers of several subjects call it, so that none of them calls another handler.
 package provisioner
 
 import (

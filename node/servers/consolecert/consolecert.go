@@ -1,6 +1,6 @@
 // Package consolecert installs the certificate of the web console, and orders and renews one by ACME.
 //
-// node/api calls it, and node/clusterd runs its renewal. An ACME server may reach any node under the certificate's names, so every
+// node/servers calls it, and node/clusterd runs its renewal. An ACME server may reach any node under the certificate's names, so every
 // node serves the responses to its challenges, on a port that is open only meanwhile.
 package consolecert
 

@@ -1,7 +1,7 @@
 // Package images connects a server that was installed from the ISO to its cluster: it receives update files and passes them on, runs
 // the tests that prove an image, and replaces boot disks. The decisions are in cluster/rules/imageplan and imageproof.
 //
-// node/api calls it, and node/clusterd gives it to the agent.
+// node/servers calls it, and node/clusterd gives it to the agent.
 package images
 
 import (

@@ -1,7 +1,7 @@
 // Package networks connects the servers whose networks a plan changes: it asks them for their NICs, has them test each other, and runs
 // the trial of servers that are in no cluster. The decisions are in host/network/netplan.
 //
-// node/api calls it, and node/clusterd gives it to the agent.
+// node/servers calls it, and node/clusterd gives it to the agent.
 package networks
 
 import (

@@ -1,7 +1,7 @@
 // Package upkeep looks after the server on which a node runs: it gives it the cluster's time servers, DNS servers and proxy,
 // watches its UPS, and restarts it on request.
 //
-// node/clusterd runs it, and node/api calls it. Only a server that systemd runs is changed. That leaves containers and the lab alone,
+// node/clusterd runs it, and node/servers calls it. Only a server that systemd runs is changed. That leaves containers and the lab alone,
 // which share /etc with their host.
 package upkeep
 

@@ -2,7 +2,7 @@
 // LDAP or OpenID Connect. It limits failed attempts across nodes, and signs out users whom a directory has
 // disabled. It also records the sessions of the web console, and keeps the key of its certificates.
 //
-// The console and node/api call it. The result of a sign-in is the name and the stamp of an account, from
+// The console and node/users call it. The result of a sign-in is the name and the stamp of an account, from
 // which the caller makes a session or a certificate.
 //
 // Caveats: without quorum, local users are checked against this node's replica, which may be stale.

@@ -1,0 +1,40 @@
+package member
+
+import (
+	"time"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message/messagepb"
+)
+
+// TaskInfo converts a task into its message of the API.
+func TaskInfo(s *pb.State, t *pb.Task) *apipb.TaskInfo {
+	info := &apipb.TaskInfo{
+		Id: t.Id, Operation: cluster.OperationName(t.Operation), Machine: t.Machine, Detail: t.Detail, CodedDetail: t.CodedDetail,
+		Reason: t.Reason, CodedReason: t.CodedReason, By: t.By,
+		Node: cluster.NodeName(s, t.Node), Done: t.Done, Total: t.Total, Percent: uint32(cluster.TaskPercent(t)),
+		BegunMs: t.BegunMs, EndedMs: t.EndedMs, CancelledBy: t.CancelledBy,
+	}
+	switch {
+	case t.Outcome == pb.TaskOutcome_TASK_OUTCOME_DONE:
+		info.State, info.Percent = "done", 100
+	case t.Outcome == pb.TaskOutcome_TASK_OUTCOME_FAILED:
+		info.State = "failed"
+	case t.Outcome == pb.TaskOutcome_TASK_OUTCOME_CANCELLED:
+		info.State = "cancelled"
+	case t.CancelledBy != "":
+		info.State = "cancelling"
+	default:
+		reason := cluster.TaskWaits(s, t)
+		info.State = "running"
+		info.Reason, info.CodedReason = reason.String(), messagepb.Of(reason)
+		if info.Reason != "" {
+			info.State = "waiting"
+		} else if t.Operation == pb.Operation_OPERATION_DISK_COPY && t.Done > 0 {
+			info.LeftMs = int64(float64(max(0, time.Now().UnixMilli()-t.BegunMs)) * float64(t.Total-t.Done) / float64(t.Done))
+		}
+	}
+	return info
+}

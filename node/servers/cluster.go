@@ -1,0 +1,194 @@
+package servers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/node/member"
+	"quorate/node/storage"
+)
+
+// Version implements the service.
+func (h *Handlers) Version(context.Context, *connect.Request[apipb.VersionRequest]) (*connect.Response[apipb.VersionResponse], error) {
+	return connect.NewResponse(&apipb.VersionResponse{Version: cluster.Version}), nil
+}
+
+// Create implements the service.
+func (h *Handlers) Create(ctx context.Context, r *connect.Request[apipb.CreateRequest], out *connect.ServerStream[apipb.Progress]) error {
+	return h.CreateCluster(ctx, r.Msg, out.Send)
+}
+
+// NodeAdd implements the service.
+func (h *Handlers) NodeAdd(ctx context.Context, r *connect.Request[apipb.NodeAddRequest], out *connect.ServerStream[apipb.Progress]) error {
+	m, err := h.member()
+	if err != nil {
+		return err
+	}
+	if len(r.Msg.Nodes) == 0 {
+		return connect.NewError(connect.CodeInvalidArgument, catalog.NodesToAddMissing.Err())
+	}
+	if err := m.Barrier(ctx); err != nil {
+		return err
+	}
+	tell := member.Teller(out.Send)
+	others, err := h.openAll(ctx, r.Msg.Nodes, m.DescribeOthers(ctx))
+	if err != nil {
+		return err
+	}
+	if len(others) == 0 {
+		return connect.NewError(connect.CodeFailedPrecondition, catalog.AllAreNodes.Err())
+	}
+	if err := h.Networks.Extend(ctx, m, others, tell); err != nil {
+		return err
+	}
+	var portals []string
+	m.DB.View(func(s *pb.State) { portals = append(portals, s.Portals...) })
+	for _, p := range portals {
+		err := h.loginAll(ctx, p, others)
+		if err == nil {
+			continue
+		}
+		if storage.PortalInUse(m.DB.Clone(), p) {
+			return err
+		}
+		tell.Warn("disks", "%v. Nothing is stored there: if that SAN is gone, see `clusterctl san logout --help`", err)
+	}
+	if err := m.Admit(ctx, others, tell); err != nil {
+		return err
+	}
+	if len(portals) > 0 || h.server.SAN.HasKernelLUNs(ctx) {
+		_, skipped, err := m.AddDisks(ctx, "")
+		if err != nil { // the nodes have joined regardless
+			tell.Warn("disks", "%v; then run `clusterctl disk add`", err)
+		}
+		for _, s := range skipped {
+			tell.Warn("disks", "%s", s)
+		}
+	}
+	return tell(&apipb.Progress{Step: "done", Done: true, Detail: "see `clusterctl quorum show`: votes may have changed"})
+}
+
+// NodeSet implements the service.
+func (h *Handlers) NodeSet(
+	ctx context.Context, r *connect.Request[apipb.NodeSetRequest],
+) (*connect.Response[apipb.NodeSetResponse], error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	id, err := m.NodeNamed(r.Msg.Node)
+	if err != nil {
+		return nil, err
+	}
+	if r.Msg.Address != nil {
+		if err := m.Locate(ctx, id, r.Msg.Node, *r.Msg.Address); err != nil {
+			return nil, err
+		}
+	}
+	if r.Msg.Site != nil {
+		if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeSet{NodeSet: &pb.NodeSet{Node: id, Site: *r.Msg.Site}}}); err != nil {
+			return nil, err
+		}
+	}
+	if r.Msg.Classes != nil {
+		if _, err := m.Propose(ctx, &pb.Command{
+			Kind: &pb.Command_NodeClassify{NodeClassify: &pb.NodeClassify{Node: id, Classes: r.Msg.Classes.Names}},
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return connect.NewResponse(&apipb.NodeSetResponse{}), nil
+}
+
+// removeTimeout is the timeout for a node to stop or be fenced, and to be removed.
+const removeTimeout = 90 * time.Second
+
+// NodeRemove implements the service. It removes the node that serves the request, or evicts another.
+func (h *Handlers) NodeRemove(
+	ctx context.Context, r *connect.Request[apipb.NodeRemoveRequest],
+) (*connect.Response[apipb.NodeRemoveResponse], error) {
+	return h.member.Respond(func(m *member.Member) (*apipb.NodeRemoveResponse, error) { return h.removeNode(ctx, m, r.Msg) })
+}
+
+func (h *Handlers) removeNode(ctx context.Context, m *member.Member, r *apipb.NodeRemoveRequest) (_ *apipb.NodeRemoveResponse, err error) {
+	id, name := m.ID.NodeID, m.ID.NodeName
+	if r.Node != "" {
+		if id, err = m.NodeNamed(r.Node); err != nil {
+			return nil, err
+		}
+		name = r.Node
+	}
+	leave := func(ctx context.Context, cancel bool) error {
+		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeLeave{NodeLeave: &pb.NodeLeave{Node: id, Cancel: cancel}}})
+		return err
+	}
+	if err := endWaitForEviction(ctx, m, id); err != nil {
+		return nil, err
+	}
+	if err := checkHandOver(ctx, m, id); err != nil {
+		return nil, err
+	}
+	if err := m.KeyStays(ctx, id); err != nil {
+		return nil, err
+	}
+	if err := leave(ctx, false); err != nil {
+		return nil, err
+	}
+	err = m.Until(ctx, removeTimeout, name+" is removed", func(s *pb.State) (bool, error) { return s.Nodes[id] == nil, nil })
+	if err == nil && id == m.ID.NodeID {
+		<-m.Ctx.Done() // this node's membership now ends by itself
+	}
+	switch {
+	case err == nil || id == m.ID.NodeID && h.member.Current() != m:
+		return &apipb.NodeRemoveResponse{Node: name}, nil
+	case m.Ctx.Err() == nil:
+		err = errors.Join(err, leave(m.Ctx, true))
+	}
+	return nil, err
+}
+
+// checkHandOver refuses only after a barrier, because another node may just have been resumed.
+func checkHandOver(ctx context.Context, m *member.Member, node uint64) (err error) {
+	check := func(s *pb.State) { err = cluster.CheckHandOver(s, node) }
+	m.DB.View(check)
+	if err == nil {
+		return nil
+	}
+	if err := m.Barrier(ctx); err != nil {
+		return err
+	}
+	m.DB.View(check)
+	if err != nil {
+		return connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	return nil
+}
+
+// QuorumSet implements the service.
+func (h *Handlers) QuorumSet(
+	ctx context.Context, r *connect.Request[apipb.QuorumSetRequest],
+) (*connect.Response[apipb.QuorumSetResponse], error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	if err := m.Barrier(ctx); err != nil {
+		return nil, err
+	}
+	if err := m.SetQuorum(ctx, member.WitnessWish{Mode: r.Msg.Mode, Disk: r.Msg.Witness, Share: r.Msg.Share, Force: r.Msg.Force},
+		catalog.RequestedByAdministrator.With()); err != nil {
+		return nil, err
+	}
+	q := m.QuorumInfo(m.DB.Clone())
+	return connect.NewResponse(&apipb.QuorumSetResponse{
+		Quorum: q, Text: fmt.Sprintf("quorum is %s, %d of %d votes are needed", q.Mode, q.Needed, q.Total),
+	}), nil
+}

@@ -1,0 +1,109 @@
+package servers
+
+import (
+	"cmp"
+	"context"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/answer"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/rules/imageplan"
+	"quorate/host/system/packages"
+	"quorate/internal/catalog"
+	"quorate/internal/rpcerr"
+	"quorate/node/member"
+)
+
+// UpdateRun implements the service.
+func (h *Handlers) UpdateRun(ctx context.Context, r *connect.Request[apipb.UpdateRunRequest]) (*connect.Response[apipb.UpdateInfo], error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	if err := m.Barrier(ctx); err != nil {
+		return nil, err
+	}
+	cmd := &pb.Command{Kind: &pb.Command_UpdateResume{UpdateResume: &pb.UpdateResume{Skip: r.Msg.Skip}}}
+	if !r.Msg.Resume {
+		u, err := h.newUpdate(ctx, m, r.Msg)
+		if err != nil {
+			return nil, err
+		}
+		cmd = &pb.Command{Kind: &pb.Command_UpdateStart{UpdateStart: &pb.UpdateStart{Update: u}}}
+	}
+	if _, err := m.Propose(ctx, cmd); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(answer.Update(m.DB.Clone())), nil
+}
+
+func (h *Handlers) newUpdate(ctx context.Context, m *member.Member, r *apipb.UpdateRunRequest) (_ *pb.Update, err error) {
+	force, known := answer.DrainForces[cmp.Or(r.Force, "wait")]
+	if !known {
+		return nil, rpcerr.Invalid(catalog.DrainForceInvalid.Err(r.Force))
+	}
+	u := &pb.Update{
+		Command: r.Command, Force: force, Restarts: r.Restarts,
+		LimitMs:    cmp.Or(r.LimitMs, cluster.DefaultUpdateLimit.Milliseconds()),
+		PatienceMs: cmp.Or(r.PatienceMs, cluster.DefaultUpdatePatience.Milliseconds()),
+	}
+	if r.Packages && u.Command != "" {
+		return nil, rpcerr.Invalid(catalog.CommandWithPackages.Err())
+	} else if r.Packages {
+		u.Command = packages.UpgradeCommand(u.Restarts)
+	}
+	if u.Nodes, err = m.ToUpdate(r.Nodes); err != nil {
+		return nil, err
+	}
+	hasFile := r.ImageUpload != "" || r.ImageUrl != ""
+	switch {
+	case r.ImageUpload != "" && r.ImageUrl != "", hasFile && r.PreviousImage:
+		return nil, rpcerr.Invalid(catalog.ImageWithCommand.Err())
+	case hasFile || r.PreviousImage:
+		u.LimitMs = cmp.Or(r.LimitMs, imageplan.DefaultLimit.Milliseconds())
+		return u, h.Appliance.Prepare(ctx, m, u, r)
+	case r.Packages:
+		return u, checkHavePackages(m.DB.Clone(), u.Nodes)
+	}
+	return u, nil
+}
+
+func checkHavePackages(s *pb.State, nodes []*pb.UpdateNode) error {
+	for _, at := range nodes {
+		if n := s.Nodes[at.Node]; n.GetFacts().GetImage() != nil {
+			return rpcerr.Refused(catalog.NodeHasNoPackages.Err(n.Name))
+		}
+	}
+	return nil
+}
+
+// UpdateShow implements the service.
+func (h *Handlers) UpdateShow(
+	ctx context.Context, _ *connect.Request[apipb.UpdateShowRequest],
+) (*connect.Response[apipb.UpdateInfo], error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	if err := m.Barrier(ctx); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(answer.Update(m.DB.Clone())), nil
+}
+
+// UpdateCancel implements the service.
+func (h *Handlers) UpdateCancel(
+	ctx context.Context, _ *connect.Request[apipb.UpdateCancelRequest],
+) (*connect.Response[apipb.UpdateInfo], error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_UpdateEnd{UpdateEnd: &pb.UpdateEnd{}}}); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(answer.Update(m.DB.Clone())), nil
+}

@@ -1,0 +1,117 @@
+package vms
+
+import (
+	"cmp"
+	"context"
+
+	"connectrpc.com/connect"
+	"go.uber.org/zap"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/host/files/trash"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/rpcerr"
+	"quorate/node/member"
+	"quorate/node/provision/provisioner"
+)
+
+// VmDelete implements the service. The VM is removed from the cluster first, so a crash leaves either a VM
+// that is not highly available, or nothing.
+func (h *Handlers) VmDelete(
+	ctx context.Context, r *connect.Request[apipb.VmDeleteRequest],
+) (*connect.Response[apipb.VmDeleteResponse], error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	// Check before the claim too, because the claim interrupts a backup.
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_DELETE, Machine: r.Msg.Name}
+	if err := m.Claims.Refusal(ctx, task.Operation, task.Machine); err != nil {
+		return nil, err
+	}
+	res, err := toDelete(ctx, m, r)
+	if err != nil || r.Msg.Check {
+		return connect.NewResponse(res), err
+	}
+	return claimed(ctx, m, r, task, h.deleteVM)
+}
+
+// toDelete returns what would be deleted with a VM, or why the VM cannot be deleted.
+func toDelete(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmDeleteRequest]) (res *apipb.VmDeleteResponse, err error) {
+	if err := m.Barrier(ctx); err != nil { // another node may just have started the VM
+		return nil, err
+	}
+	name := r.Msg.Name
+	var known, saved bool
+	m.DB.View(func(s *pb.State) {
+		known, saved = s.Groups[name] != nil, s.Groups[name].GetSaved() != nil
+		err = cmp.Or(checkOff(s.Groups[name]), cluster.CheckRemovable(s, name))
+	})
+	if err != nil {
+		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	volume, err := m.FindOnly(name, r.Msg.Volume)
+	if err != nil {
+		return nil, err
+	}
+	if mc, err := m.Host.Lookup(ctx, name); err != nil {
+		return nil, err
+	} else if mc != nil {
+		return nil, rpcerr.Refused(catalog.ProcessRemains.Err(name, m.Server.Opt.Name))
+	}
+	if res, err = m.ToDelete(name, m.Folder(volume, name)); err != nil {
+		return nil, err
+	}
+	if err := m.PrepareTrash(volume); err != nil {
+		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	res.HighlyAvailable = known
+	res.Saved = saved
+	res.TrashKeepMs = m.TrashKeep().Milliseconds()
+	return res, nil
+}
+
+func (h *Handlers) deleteVM(
+	ctx context.Context, m *member.Member, r *connect.Request[apipb.VmDeleteRequest],
+) (*apipb.VmDeleteResponse, error) {
+	res, err := toDelete(ctx, m, r)
+	if err == nil {
+		ctx, err = m.Claims.Commit(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	name, folder := r.Msg.Name, res.Folder
+	entry := m.MachineEntry(trash.Deleted, name, folder) // while the database still has the VM's policy
+	if res.HighlyAvailable {
+		if err := provisioner.RemoveGroup(ctx, m, name, true); err != nil {
+			return nil, err
+		}
+	}
+	old := member.PlaceOf(folder)
+	if res.Trash, err = m.DeleteMachine(folder, entry); err != nil {
+		return nil, err
+	}
+	if err := m.DiscardAnnexed(old); err != nil {
+		return nil, catalog.DeletedButDisksRemain.Err(name, message.OfError(err))
+	}
+	m.Log.Info("VM deleted", zap.String("machine", name), zap.String("folder", folder))
+	return res, nil
+}
+
+// checkOff refuses a VM that is not off, and a group that is not a VM. g is nil for a VM that is not highly
+// available.
+func checkOff(g *pb.Group) error {
+	switch {
+	case g == nil:
+		return nil
+	case g.Type != cluster.TypeVM:
+		return catalog.GroupNotVM.Err(g.Name)
+	case g.Desire != pb.Desire_DESIRE_STOPPED || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE:
+		return catalog.StopVMFirst.Err(g.Name)
+	}
+	return nil
+}

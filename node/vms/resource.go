@@ -1,0 +1,189 @@
+package vms
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
+	"quorate/internal/rpcerr"
+	"quorate/node/agent"
+	"quorate/node/localdb"
+	"quorate/node/member"
+	"quorate/node/provision/provisioner"
+	"quorate/resources"
+	"quorate/resources/name"
+)
+
+// GroupCreate implements the service.
+func (h *Handlers) GroupCreate(
+	ctx context.Context, r *connect.Request[apipb.GroupCreateRequest],
+) (*connect.Response[apipb.GroupCreateResponse], error) {
+	return h.member.Respond(func(m *member.Member) (*apipb.GroupCreateResponse, error) {
+		return provisioner.CreateGroup(ctx, m, r.Msg)
+	})
+}
+
+// GroupMove implements the service.
+func (h *Handlers) GroupMove(
+	ctx context.Context, r *connect.Request[apipb.GroupMoveRequest],
+) (*connect.Response[apipb.GroupMoveResponse], error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	if err := m.Barrier(ctx); err != nil {
+		return nil, err
+	}
+	if r.Msg.Name == cluster.ClusterGroup {
+		return nil, connect.NewError(connect.CodeFailedPrecondition,
+			catalog.ClusterAddressNotMovable.Err())
+	}
+	to, _, err := m.MoveTarget(r.Msg.Name, r.Msg.To)
+	if err != nil {
+		return nil, err
+	}
+	if !m.IsRole(r.Msg.Name) {
+		return nil, rpcerr.Refused(catalog.GroupMoveOfVM.Err(r.Msg.Name))
+	}
+	if _, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: r.Msg.Name, To: to}},
+	}); err != nil {
+		return nil, err
+	}
+	err = m.Until(ctx, member.RoleWait, r.Msg.Name+" runs on "+m.NodeName(to), func(s *pb.State) (bool, error) {
+		g := s.Groups[r.Msg.Name]
+		switch {
+		case g == nil:
+			return false, rpcerr.NotFound(catalog.RemovedMeanwhile.Err(r.Msg.Name))
+		case g.Migration != nil:
+			return false, nil
+		case g.Owner != to:
+			return false, connect.NewError(connect.CodeAborted, catalog.GroupWasNotMoved.Err(g.Name, cluster.NodeName(s, g.Owner)))
+		}
+		return provisioner.StartedHere(s, g)
+	})
+	if err != nil {
+		return nil, err
+	}
+	g, err := m.GroupInfo(r.Msg.Name)
+	return connect.NewResponse(&apipb.GroupMoveResponse{Group: g}), err
+}
+
+// ResourceSet implements the service.
+func (h *Handlers) ResourceSet(
+	ctx context.Context, r *connect.Request[apipb.ResourceSetRequest],
+) (*connect.Response[apipb.ResourceSetResponse], error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	if err := m.ReadResource(r.Msg); err != nil {
+		return nil, rpcerr.Invalid(catalog.WithCause.Err(r.Msg.Name, err))
+	}
+	if err := m.ForAHost(r.Msg.Settings["ip"]); err != nil {
+		return nil, err
+	}
+	set := ResourceCommand(r.Msg)
+	if _, _, _, err := name.ParseKey(r.Msg.Settings["key"]); err != nil && r.Msg.Type == resources.TypeName {
+		return nil, rpcerr.Invalid(catalog.WithCause.Err(r.Msg.Name, err))
+	}
+	if err := m.CheckAgent(ctx, set); err != nil {
+		return nil, rpcerr.Invalid(catalog.WithCause.Err(r.Msg.Name, err))
+	}
+	notes, err := m.CheckUnit(ctx, set)
+	if err != nil {
+		return nil, rpcerr.Refused(catalog.WithCause.Err(r.Msg.Name, err))
+	}
+	if size, err := resources.DiskSize(r.Msg.Settings["size"]); err == nil {
+		if err := m.DiskSizeCheck(r.Msg.Settings["volume"])(size); err != nil {
+			return nil, err
+		}
+	}
+	end, err := m.AddDisk(ctx, set, r.Msg.Force)
+	if err != nil {
+		return nil, err
+	}
+	var before *pb.Resource
+	m.DB.View(func(s *pb.State) { before = member.ResourceOf(s.Groups[r.Msg.Group], r.Msg.Name) })
+	_, err = m.Propose(ctx, &pb.Command{Kind: &pb.Command_ResourceSet{ResourceSet: set}})
+	end(!localdb.IsRefused(err))
+	if err != nil {
+		return nil, err
+	}
+	begins := false
+	m.DB.View(func(s *pb.State) { begins = member.AboutToStart(s.Groups[r.Msg.Group], before, r.Msg.Name, time.Now()) })
+	if begins && r.Msg.Wait {
+		if err := m.AwaitResource(ctx, r.Msg.Group, r.Msg.Name); err != nil {
+			return nil, withNotes(err, notes)
+		}
+	}
+	g, err := m.GroupInfo(r.Msg.Group)
+	return connect.NewResponse(&apipb.ResourceSetResponse{Group: g, Notes: message.Strings(notes), CodedNotes: messagepb.AllOf(notes)}), err
+}
+
+// withNotes appends to an error the notes about checks that could not be made.
+func withNotes(err error, notes []message.Text) error {
+	if len(notes) == 0 {
+		return err
+	}
+	return connect.NewError(connect.CodeOf(err), catalog.TwoClauses.Err(agent.Plain(err), message.Join(notes, "; ")))
+}
+
+// ResourceCommand converts a request into its command.
+func ResourceCommand(r *apipb.ResourceSetRequest) *pb.ResourceSet {
+	p := &pb.ResourcePolicy{}
+	set := &pb.ResourceSet{Group: r.Group, Add: r.Add, Resource: &pb.Resource{Name: r.Name, Type: r.Type, Settings: r.Settings, Policy: p}}
+	if r.Needs != nil {
+		set.Fields = append(set.Fields, "needs")
+		for _, any := range r.Needs.All {
+			set.Resource.Needs = append(set.Resource.Needs, &pb.AnyOf{Resources: strings.Split(any, "|")})
+		}
+	}
+	for _, f := range []struct {
+		name     string
+		from, to *int64
+	}{
+		{"looks-alive", r.LooksAliveMs, &p.LooksAliveMs},
+		{"is-alive", r.IsAliveMs, &p.IsAliveMs},
+		{"timeout", r.TimeoutMs, &p.TimeoutMs},
+		{"period", r.RestartPeriodMs, &p.RestartPeriodMs},
+		{"delay", r.RestartDelayMs, &p.RestartDelayMs},
+	} {
+		if f.from != nil {
+			set.Fields, *f.to = append(set.Fields, f.name), *f.from
+		}
+	}
+	if r.Restarts != nil {
+		set.Fields = append(set.Fields, "restarts")
+		p.MaxRestarts, p.NoRestart = uint32(max(*r.Restarts, 0)), *r.Restarts == 0
+	}
+	if r.Stays != nil {
+		set.Fields, p.Stays = append(set.Fields, "stays"), *r.Stays
+	}
+	return set
+}
+
+// ResourceRemove implements the service.
+func (h *Handlers) ResourceRemove(
+	ctx context.Context, r *connect.Request[apipb.ResourceRemoveRequest],
+) (*connect.Response[apipb.ResourceRemoveResponse], error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	gone := m.ResourcesOf(r.Msg.Group, r.Msg.Name)
+	if _, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_ResourceRemove{ResourceRemove: &pb.ResourceRemove{Group: r.Msg.Group, Name: r.Msg.Name}},
+	}); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&apipb.ResourceRemoveResponse{}), m.ClearLUNs(ctx, r.Msg.Group, gone)
+}
