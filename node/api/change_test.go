@@ -155,7 +155,7 @@ func TestRunningMachineGetsADisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	settings.CPUModel, settings.CPUFrom = vm.DefaultCPUModel, cluster.CPUFromCluster
-	mc, err := r.m.Host.Start(t.Context(), settings, folder)
+	mc, err := r.m.Agent.Host.Start(t.Context(), settings, folder)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -208,6 +208,7 @@ func nicLosesTheRaceForItsAddress(t *testing.T, r *mediaRig, folder string) {
 		s.Groups = map[string]*pb.Group{"web": {Name: "web", Type: cluster.TypeVM, Owner: 1, Epoch: 1, Volume: "Volume2", Folder: "web"}}
 	})
 	r.m.Agent.Cluster = rivalCluster{r: r, mac: mac}
+	r.m.Replicator = r.m.Agent.Cluster
 	_, err := r.m.ChangeMachine(t.Context(), "web", folder, false, changes.AddCard{Network: "lan", MAC: mac})
 	if err == nil || !strings.Contains(err.Error(), "db still runs with the MAC address") {
 		t.Errorf("adding a NIC whose address db has just claimed: got %v, want a refusal that names db", err)

@@ -22,6 +22,7 @@ func (r *sourceRig) importEstate(dir string, items []*pb.EstateItem) *pb.EstateI
 	r.must(r.apply(&pb.Command{Kind: &pb.Command_EstateBegin{EstateBegin: &pb.EstateImport{Source: "old", Start: "no", Items: items}}}))
 	var stop context.CancelFunc
 	r.m.Ctx, stop = context.WithCancel(r.t.Context())
+	r.m.Agent.Ctx = r.m.Ctx
 	var worker sync.WaitGroup
 	worker.Go(func() { estate.Run(r.m) })
 	wait.True(time.Minute, func() bool { return r.m.DB.Clone().EstateImport.EndedMs != 0 })

@@ -76,7 +76,7 @@ func newMediaRig(t *testing.T) *mediaRig {
 		t.Fatal(err)
 	}
 	t.Cleanup(a.Close)
-	r.m = &member.Member{Agent: a}
+	r.m = member.New(a)
 	volumes := map[string]*pb.Volume{}
 	for _, name := range []string{"Volume1", "Volume2"} {
 		if err := os.MkdirAll(filepath.Join(r.storage, name), 0o750); err != nil {
@@ -328,13 +328,13 @@ func TestAddedVMMayUseOnlyItsOwnFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	place := vm.Place{Settings: s, Folder: folder}
-	if err := r.m.FilesAllowed(place); err != nil {
+	if err := r.m.Agent.FilesAllowed(place); err != nil {
 		t.Errorf("FilesAllowed for files that root configured = %v, want nil", err)
 	}
 	if err := os.Chmod(vm.SettingsPath(folder), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	wantError(t, "what anybody may have named", r.m.FilesAllowed(place), connect.CodeFailedPrecondition, r.secret, "chmod go-w")
+	wantError(t, "what anybody may have named", r.m.Agent.FilesAllowed(place), connect.CodeFailedPrecondition, r.secret, "chmod go-w")
 	_, err = r.admin.VmAdd(t.Context(), connect.NewRequest(&apipb.VmAddRequest{Name: "web"}))
 	wantError(t, "added", err, connect.CodeFailedPrecondition, r.secret)
 }

@@ -22,12 +22,12 @@ func (n naming) resolve(ctx context.Context, request any) error {
 	if !is || err != nil {
 		return nil // the handler reports that this node is not in a cluster, or needs no names
 	}
-	known, err := m.Resolve(msg)
+	known, err := m.Agent.Resolve(msg)
 	if err == nil && !known && m.Raft != nil {
 		waited, cancel := context.WithTimeout(ctx, agent.CurrentTimeout)
 		defer cancel()
 		if m.Barrier(waited) == nil {
-			_, err = m.Resolve(msg)
+			_, err = m.Agent.Resolve(msg)
 		}
 	}
 	if err != nil {

@@ -32,7 +32,7 @@ func (r *sourceRig) recoverAsOwner() {
 	if task == 0 {
 		r.t.Fatal("the database knows no interrupted restore of web")
 	}
-	r.must(nil, r.m.Checkpoints.AdoptAfterRestore(r.t.Context(), cluster.AdoptAfterRestore{Group: "web", Task: task}))
+	r.must(nil, r.m.Agent.Checkpoints.AdoptAfterRestore(r.t.Context(), cluster.AdoptAfterRestore{Group: "web", Task: task}))
 	if left := r.group("web").InterruptedRestore; left != 0 {
 		r.t.Errorf("the restore with the task %d is still to be recovered", left)
 	}
@@ -72,7 +72,7 @@ func TestInterruptedExchangeIsUndone(t *testing.T) {
 			if !beginsWith(filepath.Join(r.folder("web"), "disk0.raw"), c.wantDisk) {
 				t.Errorf("web has no disk that begins with %q", c.wantDisk)
 			}
-			if entries, err := r.m.Bin("Volume1").List(); err != nil || len(entries) != c.wantEntries {
+			if entries, err := r.m.Agent.Bin("Volume1").List(); err != nil || len(entries) != c.wantEntries {
 				t.Errorf("the trash has %v, %v; want %d entries", entries, err, c.wantEntries)
 			}
 		})

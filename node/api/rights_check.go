@@ -132,7 +132,7 @@ func (c *tagChecker) check(ctx context.Context, request any) error {
 // available. A service, and a VM whose settings cannot be read, have no tags.
 func tagsOf(ctx context.Context, m *member.Member, name string) (each [][]string) {
 	var volumes []string
-	m.ViewAfterHandovers(func(s *pb.State) {
+	m.Agent.ViewAfterHandovers(func(s *pb.State) {
 		switch g := s.Groups[name]; {
 		case g.GetType() == cluster.TypeVM:
 			each = [][]string{slices.Clone(g.Tags)}
@@ -146,7 +146,7 @@ func tagsOf(ctx context.Context, m *member.Member, name string) (each [][]string
 	})
 	for _, volume := range volumes {
 		reading, cancel := context.WithTimeout(ctx, agent.SettingsRead)
-		folder := m.Folder(volume, name)
+		folder := m.Agent.Folder(volume, name)
 		settings, err := agent.Awaited(reading, func() (vm.Settings, error) {
 			if _, err := os.Lstat(vm.SettingsPath(folder)); err != nil {
 				return vm.Settings{}, err
@@ -182,7 +182,7 @@ func (c *tagChecker) checkVM(ctx context.Context, name string) error {
 	if err := c.checkRole(name, tagsOf(ctx, c.m, name), c.needed); err != nil {
 		return err
 	}
-	if c.m.Known(name) {
+	if c.m.Agent.Known(name) {
 		c.watch.dependOn(name)
 	}
 	return nil
@@ -190,7 +190,7 @@ func (c *tagChecker) checkVM(ctx context.Context, name string) error {
 
 // checkHighlyAvailable is checkVM for what the database keeps by name, such as a replica. Anybody may create a directory with that name.
 func (c *tagChecker) checkHighlyAvailable(ctx context.Context, name string) error {
-	if !c.m.Known(name) {
+	if !c.m.Agent.Known(name) {
 		return c.checkRole(name, nil, c.needed)
 	}
 	return c.checkVM(ctx, name)

@@ -41,8 +41,8 @@ func withClaimCheck(ctx context.Context, m *member.Member, procedure string) con
 
 // storedTagsOf is like tagsOf, but prefers the settings to the database, which gets a change of tags a moment later.
 func storedTagsOf(ctx context.Context, m *member.Member, name string) [][]string {
-	if m.Known(name) {
-		if settings, err := m.SettingsIn(ctx, m.HomeOf(name)); err == nil {
+	if m.Agent.Known(name) {
+		if settings, err := m.SettingsIn(ctx, m.Agent.HomeOf(name)); err == nil {
 			return [][]string{settings.Tags}
 		}
 	}

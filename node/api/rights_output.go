@@ -18,7 +18,7 @@ func checkGuestOutput(ctx context.Context, m *member.Member, name string) error 
 		return nil
 	}
 	each := tagsOf(ctx, m, name)
-	if !m.Known(name) { // a node keeps the logs by UUID, so a copy has those of its original
+	if !m.Agent.Known(name) { // a node keeps the logs by UUID, so a copy has those of its original
 		for _, holders := range m.Holders(ctx) {
 			if slices.ContainsFunc(holders, func(h member.Holder) bool { return h.Deleted == nil && h.Name == name }) {
 				for _, h := range holders {

@@ -104,7 +104,7 @@ func (c *tagChecker) checkPoint(ctx context.Context, choice *apipb.BackupChoice)
 
 // checkAdd also keeps a copy from taking the UUID of somebody else's deleted VM, which could not come back with it.
 func (c *tagChecker) checkAdd(ctx context.Context, r *apipb.VmAddRequest) error {
-	if err := c.checkVM(ctx, r.Name); err != nil || r.NewIdentity || c.m.Known(r.Name) {
+	if err := c.checkVM(ctx, r.Name); err != nil || r.NewIdentity || c.m.Agent.Known(r.Name) {
 		return err
 	}
 	for _, holders := range c.m.Holders(ctx) {

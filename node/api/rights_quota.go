@@ -64,7 +64,7 @@ func (c *tagChecker) admitChange(ctx context.Context, r *apipb.VmChangeRequest) 
 	if err != nil {
 		return err
 	}
-	settings, err := c.m.SettingsIn(ctx, c.m.Folder(volume, r.Name))
+	settings, err := c.m.SettingsIn(ctx, c.m.Agent.Folder(volume, r.Name))
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (c *tagChecker) admitCheckpoint(ctx context.Context, r *apipb.CheckpointCre
 	if groupOf(c.m, r.Name) == nil {
 		return rpcerr.NotFound(catalog.NoHighlyAvailableVM.Err(r.Name))
 	}
-	settings, err := c.m.SettingsIn(ctx, c.m.HomeOf(r.Name))
+	settings, err := c.m.SettingsIn(ctx, c.m.Agent.HomeOf(r.Name))
 	if err != nil {
 		return refuseUnmeasured(r.Name, err)
 	}
@@ -128,7 +128,7 @@ func (c *tagChecker) admitRevert(ctx context.Context, r *apipb.CheckpointRevertR
 	}
 	reading, cancel := context.WithTimeout(ctx, agent.SettingsRead)
 	defer cancel()
-	path := overlay.StatePath(c.m.HomeOf(r.Name), all[i].Id)
+	path := overlay.StatePath(c.m.Agent.HomeOf(r.Name), all[i].Id)
 	then, err := agent.Awaited(reading, func() (vm.Settings, error) { return vm.StateSettings(path) })
 	if err != nil {
 		return refuseUnmeasured(r.Name, err)

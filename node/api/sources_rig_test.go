@@ -52,8 +52,8 @@ const (
 
 func newSourceRig(t *testing.T) *sourceRig {
 	r := &sourceRig{mediaRig: newMediaRig(t), t: t, target: t.TempDir()}
-	r.m.Agent.Cluster = r
-	r.m.Claims.Cluster = r
+	r.m.Replicator, r.m.Agent.Cluster = r, r
+	r.m.Agent.Claims.Cluster = r
 	r.state(func(s *pb.State) {
 		s.Cluster = &pb.Cluster{Name: "near", Format: cluster.Format}
 		s.Nodes = map[uint64]*pb.Node{1: {
@@ -146,7 +146,7 @@ func (r *sourceRig) endClaims() {
 	}
 }
 
-func (r *sourceRig) folder(name string) string { return r.m.Folder("Volume1", name) }
+func (r *sourceRig) folder(name string) string { return r.m.Agent.Folder("Volume1", name) }
 
 func (r *sourceRig) group(name string) *pb.Group { return r.m.DB.Clone().Groups[name] }
 
@@ -168,7 +168,7 @@ func (r *sourceRig) makeVM(root, name, uuid string) vm.Settings {
 // addVM makes a highly available VM.
 func (r *sourceRig) addVM(volume, name, uuid string) {
 	r.t.Helper()
-	r.makeVM(r.m.Folder(volume, ""), name, uuid)
+	r.makeVM(r.m.Agent.Folder(volume, ""), name, uuid)
 	r.must(r.root.VmAdd(r.t.Context(), connect.NewRequest(&apipb.VmAddRequest{Name: name})))
 }
 

@@ -59,11 +59,11 @@ var vmSources = []vmSource{
 		return func() error { return errorOf(r.root.VmCreate(r.t.Context(), connect.NewRequest(request))) }
 	}},
 	{name: "clone", prepare: func(r *sourceRig) func() error {
-		r.makeVM(r.m.Folder("Volume2", ""), "original", sourceUUID)
+		r.makeVM(r.m.Agent.Folder("Volume2", ""), "original", sourceUUID)
 		return r.cloning("")
 	}},
 	{name: "clone of a template", prepare: func(r *sourceRig) func() error {
-		r.makeVM(r.m.Folder("Volume2", ""), "original", sourceUUID)
+		r.makeVM(r.m.Agent.Folder("Volume2", ""), "original", sourceUUID)
 		r.must(r.root.VmTemplate(r.t.Context(), connect.NewRequest(&apipb.VmTemplateRequest{Name: "original"})))
 		return r.cloning("")
 	}},
@@ -120,7 +120,7 @@ func (r *sourceRig) cloning(checkpointName string) func() error {
 
 // withCheckpoint makes a highly available VM whose directory has one checkpoint.
 func (r *sourceRig) withCheckpoint(name, checkpointName string) {
-	ctx, folder := r.t.Context(), r.m.Folder("Volume2", name)
+	ctx, folder := r.t.Context(), r.m.Agent.Folder("Volume2", name)
 	disk := r.makeVM(filepath.Dir(folder), name, "").Disks[0]
 	list := &pb.Checkpoints{
 		List: []*pb.Checkpoint{{Id: 1, Name: checkpointName, Complete: true}}, Current: 1, Top: 1, Next: 1, Revision: 1,
@@ -251,7 +251,7 @@ var trials = map[string]func(t *testing.T, s vmSource) error{
 		})
 	},
 	"name on another volume": func(t *testing.T, s vmSource) error {
-		return nameTaken(t, s, func(r *sourceRig) { r.makeVM(r.m.Folder("Volume2", ""), "Web", "") })
+		return nameTaken(t, s, func(r *sourceRig) { r.makeVM(r.m.Agent.Folder("Volume2", ""), "Web", "") })
 	},
 	"name of a file": func(t *testing.T, s vmSource) error {
 		return nameTaken(t, s, func(r *sourceRig) { write(t, r.folder("wEb"), nil) })

@@ -125,7 +125,7 @@ func (r reading) attach(ctx context.Context, name string, req *apipb.BackupAttac
 		defer unhook()
 		detail := catalog.TaskFromPoint.With(r.Machine, r.ID)
 		task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_ATTACH, Machine: name, Detail: detail.String(), CodedDetail: messagepb.Of(detail)}
-		ended <- r.m.Claims.Run(lasting, task, func(ctx context.Context) error { return a.run(ctx, limit, attached) })
+		ended <- r.m.Agent.Claims.Run(lasting, task, func(ctx context.Context) error { return a.run(ctx, limit, attached) })
 	}()
 	select {
 	case <-attached:
@@ -168,7 +168,7 @@ func (a attachment) run(ctx context.Context, limit time.Duration, attached chan<
 		why = a.await(ctx, limit, reset)
 	}
 	hangUp() // first, because QEMU waits for the requests of a device that it removes
-	if detachErr := a.m.Detach(context.WithoutCancel(ctx), name, id); err != nil || detachErr != nil {
+	if detachErr := a.m.Agent.Detach(context.WithoutCancel(ctx), name, id); err != nil || detachErr != nil {
 		return errors.Join(err, detachErr)
 	}
 	record(ctx, a.m, notes.Command(name, catalog.BackupDetached.With(name, a.ID, why)))

@@ -30,11 +30,11 @@ type identities struct {
 func identitiesOf(ctx context.Context, m *member.Member, name string) identities {
 	vms := identities{map[string]string{}, map[string]string{}}
 	if name == "" {
-		for name, place := range m.Machines() {
+		for name, place := range m.Agent.Machines() {
 			vms.uuids[name], vms.names[place.UUID] = place.UUID, name
 		}
-	} else if m.Known(name) {
-		if uuid := uuidAt(ctx, m.HomeOf(name)); uuid != "" {
+	} else if m.Agent.Known(name) {
+		if uuid := uuidAt(ctx, m.Agent.HomeOf(name)); uuid != "" {
 			vms.uuids[name], vms.names[uuid] = uuid, name
 		}
 	}
@@ -85,7 +85,7 @@ func RecordName(ctx context.Context, m *member.Member, folder, old, name string,
 				err = st.Rename(limited, who, name)
 			}
 			if err != nil {
-				m.Note(name, catalog.JobFailedBackupRename.With(name, t.Name, old, message.OfError(err)))
+				m.Agent.Note(name, catalog.JobFailedBackupRename.With(name, t.Name, old, message.OfError(err)))
 			}
 		})
 	}
@@ -99,7 +99,7 @@ func needsNewIdentity(ctx context.Context, point reading, p vm.FromPoint, name s
 	if !p.Replace {
 		return isCopy, nil
 	}
-	if typed := req.Point.GetMachine(); req.NewName == "" && typed != name && point.m.Known(typed) {
+	if typed := req.Point.GetMachine(); req.NewName == "" && typed != name && point.m.Agent.Known(typed) {
 		return false, rpcerr.Refused(catalog.PointOfRenamedVM.Err(point.ID, name, typed))
 	}
 	restored, _, _, err := p.Settings()

@@ -74,7 +74,7 @@ func (h *Handlers) BackupJobs(
 	if err != nil {
 		return nil, err
 	}
-	m.Current()
+	m.Agent.Current()
 	wanted := map[uint64]bool{}
 	for _, id := range r.Msg.Ids {
 		wanted[id] = true
@@ -115,7 +115,7 @@ func (h *Handlers) BackupJobs(
 // progressOf returns the backup progress of a node, or nil if the node does not respond.
 func progressOf(ctx context.Context, m *member.Member, node uint64) (out []*apipb.BackupJobInfo) {
 	if node == m.ID.NodeID {
-		for id, p := range m.Backups.Progress() {
+		for id, p := range m.Agent.Backups.Progress() {
 			out = append(out, &apipb.BackupJobInfo{Id: id, Read: p.Done, Total: p.Total, Stored: p.Written})
 		}
 		return out

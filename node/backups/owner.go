@@ -70,7 +70,7 @@ func (p stored) recordedTags(ctx context.Context, m *member.Member, key string) 
 	if err != nil {
 		return nil
 	}
-	settings, _ := vm.FromPoint{Folder: m.Folder("", p.directory), Files: files}.Original()
+	settings, _ := vm.FromPoint{Folder: m.Agent.Folder("", p.directory), Files: files}.Original()
 	return settings.Tags
 }
 
@@ -96,7 +96,7 @@ func PointsFor(
 			continue
 		}
 		if _, read := uuids[p.Machine]; !read {
-			uuids[p.Machine] = uuidAt(ctx, m.HomeOf(p.Machine))
+			uuids[p.Machine] = uuidAt(ctx, m.Agent.HomeOf(p.Machine))
 		}
 		if p.UUID == "" || p.UUID != uuids[p.Machine] {
 			continue

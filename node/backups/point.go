@@ -171,7 +171,7 @@ func named(all []stored, machine string) (present, former []stored) {
 // takes it.
 func pointsForName(m *member.Member, all []stored, machine string) []stored {
 	present, former := named(all, machine)
-	if len(present) > 0 || m.Known(machine) {
+	if len(present) > 0 || m.Agent.Known(machine) {
 		return present
 	}
 	return former

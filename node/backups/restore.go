@@ -93,7 +93,7 @@ func (r reading) restoreVM(ctx context.Context, req *apipb.BackupRestoreRequest)
 func (r reading) requestFor(ctx context.Context, req *apipb.BackupRestoreRequest) (provision.Request, error) {
 	name := cmp.Or(names.Clean(req.NewName), r.Machine)
 	if req.Replace && !assumesStop(req) { // without Replace, the name is simply taken
-		if err := r.m.Claims.Refusal(ctx, pb.Operation_OPERATION_RESTORE, name); err != nil {
+		if err := r.m.Agent.Claims.Refusal(ctx, pb.Operation_OPERATION_RESTORE, name); err != nil {
 			return provision.Request{}, err
 		}
 	}
@@ -157,7 +157,7 @@ func (s *restoration) Build(ctx context.Context, _ provision.Target, commit func
 	if err := provisioner.BuildFromPoint(ctx, r.m, s.from, r.fillSource(), s.request.Start, commit); err != nil {
 		return withRPCCode(err)
 	}
-	s.to.Trash = r.m.KeptInTrash(s.to.Volume, s.to.Trash)
+	s.to.Trash = r.m.Agent.KeptInTrash(s.to.Volume, s.to.Trash)
 	record(ctx, r.m, notes.Command(s.to.Name, catalog.BackupRestored.With(s.to.Name, s.to.Volume, r.ID, r.Machine, r.target.Name)))
 	return nil
 }

@@ -51,10 +51,10 @@ func (r reading) describeRestore(ctx context.Context, p vm.FromPoint, to *apipb.
 }
 
 func (r reading) describeReplacement(restored vm.Place, to *apipb.BackupUpdate) error {
-	if err := r.m.PrepareTrash(to.Volume); err != nil {
+	if err := r.m.Agent.PrepareTrash(to.Volume); err != nil {
 		return rpcerr.Refused(err)
 	}
-	to.TrashKeepMs = r.m.TrashKeep().Milliseconds()
+	to.TrashKeepMs = r.m.Agent.TrashKeep().Milliseconds()
 	present, _ := vm.Load(restored.Folder) // its directory may be lost
 	for _, d := range present.Disks {
 		// A restore gives a disk of the point another name if it was a qcow2 image, or outside the directory.

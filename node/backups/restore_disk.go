@@ -40,13 +40,13 @@ func (r reading) restoreDisk(ctx context.Context, req *apipb.BackupRestoreReques
 	}
 	detail := catalog.FromRestorePoint.With(r.ID)
 	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: name, Detail: detail.String(), CodedDetail: messagepb.Of(detail)}
-	err = r.m.Claims.Run(ctx, task, func(ctx context.Context) (err error) {
+	err = r.m.Agent.Claims.Run(ctx, task, func(ctx context.Context) (err error) {
 		if to, err = r.planDisk(ctx, name, disks[0], req); err != nil {
 			return err
 		}
 		added := disks[0].Size
 		if to.Replaces {
-			present, _ := changes.Counterpart(member.PlaceOf(r.m.Folder(to.Volume, name)).Settings, disks[0])
+			present, _ := changes.Counterpart(member.PlaceOf(r.m.Agent.Folder(to.Volume, name)).Settings, disks[0])
 			added -= present.Size
 		}
 		if err := quota.Admit(ctx, quota.Demand{Machine: name, AddedDisk: added}); err != nil {
@@ -59,7 +59,7 @@ func (r reading) restoreDisk(ctx context.Context, req *apipb.BackupRestoreReques
 
 func (r reading) planDisk(ctx context.Context, name string, d vm.Disk, req *apipb.BackupRestoreRequest) (*apipb.BackupUpdate, error) {
 	to := &apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info(), Name: name, Disk: d.Path}
-	to.TrashKeepMs = r.m.TrashKeep().Milliseconds()
+	to.TrashKeepMs = r.m.Agent.TrashKeep().Milliseconds()
 	s := r.m.DB.Clone()
 	g := s.Groups[name]
 	if g.GetType() != cluster.TypeVM {
@@ -76,7 +76,7 @@ func (r reading) planDisk(ctx context.Context, name string, d vm.Disk, req *apip
 	} else if err := CheckReplacement(ctx, s, name, to.Volume); err != nil {
 		return nil, err
 	}
-	place := member.PlaceOf(r.m.Folder(to.Volume, name))
+	place := member.PlaceOf(r.m.Agent.Folder(to.Volume, name))
 	present, has := changes.Counterpart(place.Settings, d)
 	to.Replaces = has && req.Replace
 	if has && !req.Replace && name == r.Machine {
@@ -98,7 +98,7 @@ func (r reading) planDisk(ctx context.Context, name string, d vm.Disk, req *apip
 	if !to.Replaces {
 		on = to.Volume
 	}
-	free, err := r.m.Bin(on).AvailableFor(need)
+	free, err := r.m.Agent.Bin(on).AvailableFor(need)
 	if err == nil && free < need {
 		err = rpcerr.Refused(catalog.DiskRestoreNeedsSpace.Err(d.Path, (need+1<<20-1)>>20, on, free>>20))
 	}
@@ -117,11 +117,11 @@ func (r reading) writeDisk(ctx context.Context, d vm.Disk, to *apipb.BackupUpdat
 			return st.Restore(ctx, which, map[string]string{d.Path: path})
 		})
 		if err == nil {
-			_, err = r.m.Claims.Commit(ctx)
+			_, err = r.m.Agent.Claims.Commit(ctx)
 		}
 		return err
 	}}
-	if to.Disk, err = restore.To(r.m.Folder(to.Volume, to.Name)); errors.Is(err, changes.ErrRefused) {
+	if to.Disk, err = restore.To(r.m.Agent.Folder(to.Volume, to.Name)); errors.Is(err, changes.ErrRefused) {
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	} else if err != nil {
 		return withRPCCode(err)

@@ -22,7 +22,7 @@ func (r reading) checkStart(req *apipb.BackupRestoreRequest, to provision.Target
 	switch {
 	case req.Start == nil:
 		return nil
-	case to.Replaces && r.m.TrashKeep() == 0:
+	case to.Replaces && r.m.Agent.TrashKeep() == 0:
 		return rpcerr.Refused(catalog.EarlyReplaceNeedsTrash.Err(to.Name))
 	}
 	return fill.Check(r.m.DB, req.Start.Bandwidth)

@@ -374,7 +374,7 @@ func (h *Handlers) BackupTargetRemove(
 	}
 	if err := errors.Join(targetsOf(m).Release(t),
 		reachFromOthers(ctx, m, &apipb.BackupReachRequest{Directory: t.Directory, Release: true})); err != nil {
-		m.Note(r.Msg.Name, catalog.JobFailedShareMounted.With(r.Msg.Name, message.OfError(err)))
+		m.Agent.Note(r.Msg.Name, catalog.JobFailedShareMounted.With(r.Msg.Name, message.OfError(err)))
 	}
 	return connect.NewResponse(&apipb.BackupTargetRemoveResponse{}), nil
 }

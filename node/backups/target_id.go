@@ -29,7 +29,7 @@ func unmark(ctx context.Context, m *member.Member, st *store.Store, t *pb.Backup
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), spaceTimeout)
 	defer cancel()
 	if err := st.Unmark(ctx); err != nil {
-		m.Note(m.ID.NodeName, catalog.JobFailedTargetMarked.With(t.Directory, m.ID.NodeName, message.OfError(err)))
+		m.Agent.Note(m.ID.NodeName, catalog.JobFailedTargetMarked.With(t.Directory, m.ID.NodeName, message.OfError(err)))
 	}
 }
 
@@ -54,7 +54,7 @@ func IdentifyTargets(ctx context.Context, m *member.Member, leads func() bool) {
 			tried[t.Name] = time.Now()
 			if err := identify(ctx, m, t); err != nil && ctx.Err() == nil && !reported[t.Name] {
 				reported[t.Name] = true
-				m.Note(t.Name, catalog.JobFailedTargetNotShared.With(t.Directory, t.Name, message.OfError(err)))
+				m.Agent.Note(t.Name, catalog.JobFailedTargetNotShared.With(t.Directory, t.Name, message.OfError(err)))
 			}
 		}
 	}

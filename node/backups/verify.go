@@ -67,7 +67,7 @@ func (r reading) verify(ctx context.Context, req *apipb.BackupVerifyRequest) err
 		task.Machine = ""
 		task.Detail, task.CodedDetail = r.Machine+"@"+r.ID, nil
 	}
-	return r.m.Claims.RunAside(ctx, task, func(ctx context.Context) error { return r.readAndBoot(ctx, req) })
+	return r.m.Agent.Claims.RunAside(ctx, task, func(ctx context.Context) error { return r.readAndBoot(ctx, req) })
 }
 
 func (r reading) readAndBoot(ctx context.Context, req *apipb.BackupVerifyRequest) error {
@@ -93,11 +93,11 @@ func testBoot(ctx context.Context, r reading, req *apipb.BackupVerifyRequest) er
 	if err != nil {
 		return err
 	}
-	host, err := r.m.TrialHost()
+	host, err := r.m.Agent.TrialHost()
 	if err != nil {
 		return err
 	}
-	p, err := r.machine(ctx, r.m.Folder(volume, trialName))
+	p, err := r.machine(ctx, r.m.Agent.Folder(volume, trialName))
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func testBoot(ctx context.Context, r reading, req *apipb.BackupVerifyRequest) er
 		if err := os.Truncate(host.ConsoleLog(trialName), 0); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		mc, err := host.Start(ctx, r.m.Furnished(ctx, s), folder)
+		mc, err := host.Start(ctx, r.m.Agent.Furnished(ctx, s), folder)
 		if err != nil {
 			return catalog.PointDoesNotStart.Err(r.ID, r.Machine, err)
 		}
@@ -217,11 +217,11 @@ func EndTrials(ctx context.Context, m *member.Member) {
 	default:
 		return // a trial is in progress, which has done that
 	}
-	host, err := m.TrialHost()
+	host, err := m.Agent.TrialHost()
 	if err == nil {
 		err = endTrials(ctx, host)
 	}
 	if err != nil {
-		m.Note(m.ID.NodeName, catalog.JobFailedBootTest.With(m.ID.NodeName, message.OfError(err)))
+		m.Agent.Note(m.ID.NodeName, catalog.JobFailedBootTest.With(m.ID.NodeName, message.OfError(err)))
 	}
 }

@@ -172,7 +172,8 @@ func (m *part) start(fresh bool) error {
 	}); err != nil {
 		return err
 	}
-	m.admin = &member.Member{Cluster: m, Agent: m.agent, Incarnation: m.incarnation, Raft: m.raft, Witness: m.hosting, Local: m.n.api}
+	m.admin = member.New(m.agent)
+	m.admin.Cluster, m.admin.Incarnation, m.admin.Raft, m.admin.Witness, m.admin.Local = m, m.incarnation, m.raft, m.hosting, m.n.api
 	m.follower = keys.NewFollower(m.admin, func() bool { return m.leaderStatus().IsLeader })
 	m.admin.Keys = m.follower
 	m.agent.Start()

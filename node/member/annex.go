@@ -24,7 +24,7 @@ func (m *Member) VolumeOf(path string) string { return vm.VolumeOf(m.Server.Opt.
 
 // checkDiskVolume returns why this node cannot put a VM's disk on a volume other than that of its directory.
 func (m *Member) checkDiskVolume(volume string) (err error) {
-	m.ViewAfterHandovers(func(s *pb.State) {
+	m.Agent.ViewAfterHandovers(func(s *pb.State) {
 		if _, err = VolumeFor(s, volume); err != nil {
 			return
 		}
@@ -45,7 +45,7 @@ func (m *Member) TakesDisks(volume string) bool { return m.checkDiskVolume(volum
 
 // ReachesDisks refuses an operation on the files of a VM if this node does not reach the volume of one of its annexed disks.
 func (m *Member) ReachesDisks(p vm.Place) (err error) {
-	m.ViewAfterHandovers(func(s *pb.State) {
+	m.Agent.ViewAfterHandovers(func(s *pb.State) {
 		for _, d := range p.Annexed() {
 			if v := s.Volumes[m.VolumeOf(d.Path)]; v != nil && err == nil {
 				err = agent.NotDirect(v.Name, v.Status[m.ID.NodeID].GetState())
@@ -78,7 +78,7 @@ func (m *Member) mayChangeDisks(name, folder string, was, next vm.Settings, c ch
 	if err := m.ReachesDisks(touched); err != nil || !exclusive || len(touched.Annexed()) == 0 {
 		return err
 	}
-	users, unknown := m.MediaUsers()
+	users, unknown := m.Agent.MediaUsers()
 	path := touched.Annexed()[0].Path
 	if others := slices.DeleteFunc(users[path], func(user string) bool { return user == name }); len(others) > 0 {
 		return rpcerr.Refused(catalog.DiskOfOtherVMs.Err(path, others[0]))
@@ -104,7 +104,7 @@ func (m *Member) DiscardAnnexed(old vm.Place) error {
 	if err := m.ReachesDisks(old); err != nil {
 		return err
 	}
-	users, _ := m.MediaUsers()
+	users, _ := m.Agent.MediaUsers()
 	var errs []error
 	for _, d := range disks {
 		if _, err := os.Lstat(d.Path); errors.Is(err, fs.ErrNotExist) || len(users[d.Path]) > 0 {
@@ -112,7 +112,7 @@ func (m *Member) DiscardAnnexed(old vm.Place) error {
 		}
 		e := diskEntry(old.Settings, d)
 		e.WithMachine = true
-		id, err := m.Discard(m.VolumeOf(d.Path), e, trash.Move(d.Path))
+		id, err := m.Agent.Discard(m.VolumeOf(d.Path), e, trash.Move(d.Path))
 		if id == "" && err == nil {
 			err = os.Remove(d.Path)
 		}
@@ -142,7 +142,7 @@ func (m *Member) settleVolumes(ctx context.Context, folder string, mc *vm.Machin
 	if mc != nil {
 		all = append(all, mc.Settings())
 	}
-	if err := m.SetVolumes(ctx, settings.Name, all...); err != nil { // the VM's next start repeats it
+	if err := m.Agent.SetVolumes(ctx, settings.Name, all...); err != nil { // the VM's next start repeats it
 		m.Log.Warn("cannot record the volumes of a VM's disks", zap.String("machine", settings.Name), zap.Error(err))
 	}
 }
@@ -191,7 +191,7 @@ func (m *Member) ReviveAnnexed(ctx context.Context, p vm.Place) error {
 		if !found {
 			continue // the restore warns of it
 		}
-		bin := m.Bin(entry.Volume)
+		bin := m.Agent.Bin(entry.Volume)
 		err = vm.MakeAnnex(d.Path)
 		if err == nil {
 			err = trash.Move(bin.Content(entry.ID))(d.Path)

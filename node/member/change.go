@@ -54,19 +54,19 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 	}
 	defer grown()
 	var asked []changes.Difference
-	out, err = changes.Run(ctx, m.Host, folder, mc, c, func(was, next vm.Settings) error {
+	out, err = changes.Run(ctx, m.Agent.Host, folder, mc, c, func(was, next vm.Settings) error {
 		asked = changes.Differences(was, next)
 		if err := cmp.Or(m.mayChange(name, folder, was, next), m.mayChangeDisks(name, folder, was, next, c)); err != nil {
 			return err
 		}
-		if err := m.ClaimVolumes(ctx, name, next); err != nil || mc == nil || len(next.Networks) <= len(was.Networks) {
+		if err := m.Agent.ClaimVolumes(ctx, name, next); err != nil || mc == nil || len(next.Networks) <= len(was.Networks) {
 			return err
 		}
 		// Claim the MAC address before the NIC is plugged in: another VM may be starting with it, or adding
 		// it too.
 		running := mc.Settings()
 		running.Networks = slices.Concat(running.Networks, next.Networks[len(was.Networks):])
-		if err := m.ClaimIdentity(ctx, name, running); err != nil {
+		if err := m.Agent.ClaimIdentity(ctx, name, running); err != nil {
 			return cmp.Or(m.mayChange(name, folder, was, next), err) // the replica now has the other claim
 		}
 		return nil
@@ -79,7 +79,7 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 	}
 	m.settleVolumes(ctx, folder, mc)
 	if mc != nil { // frees the MAC address of a NIC that was removed or not added
-		_ = m.ClaimIdentity(ctx, name, mc.Settings()) // the agent retries on failure
+		_ = m.Agent.ClaimIdentity(ctx, name, mc.Settings()) // the agent retries on failure
 	}
 	if err == nil {
 		m.Log.Info("VM changed", zap.String("machine", name), zap.String("change", fmt.Sprintf("%T", c)),
@@ -95,24 +95,24 @@ func (m *Member) takeLanes(ctx context.Context, name string) (release func(), er
 	machine, storage := cluster.StartMachine{Group: name}.Lane(), cluster.MoveStorage{Group: name}.Lane()
 	backup := cluster.RunBackup{Group: name}.Lane()
 	claimed := claim.ID(ctx) != 0
-	for deadline := time.Now().Add(laneTimeout); !m.Busy.Begin(machine); time.Sleep(lanePoll) {
+	for deadline := time.Now().Add(laneTimeout); !m.Agent.Busy.Begin(machine); time.Sleep(lanePoll) {
 		if !claimed || time.Now().After(deadline) {
 			return nil, m.errBusy(ctx, name)
 		}
 	}
 	if claimed {
-		return func() { m.Busy.End(machine) }, nil
+		return func() { m.Agent.Busy.End(machine) }, nil
 	}
-	if !m.Busy.Begin(storage) {
-		m.Busy.End(machine)
+	if !m.Agent.Busy.Begin(storage) {
+		m.Agent.Busy.End(machine)
 		return nil, m.errBusy(ctx, name)
 	}
-	if !m.Busy.Begin(backup) {
-		m.Busy.End(storage)
-		m.Busy.End(machine)
+	if !m.Agent.Busy.Begin(backup) {
+		m.Agent.Busy.End(storage)
+		m.Agent.Busy.End(machine)
 		return nil, m.errBusy(ctx, name)
 	}
-	return func() { m.Busy.End(backup); m.Busy.End(storage); m.Busy.End(machine) }, nil
+	return func() { m.Agent.Busy.End(backup); m.Agent.Busy.End(storage); m.Agent.Busy.End(machine) }, nil
 }
 
 // errBusy refuses a change of a VM that this node's agent is working on. It names the operation, if the
@@ -152,13 +152,13 @@ func (m *Member) mayChange(name, folder string, was, next vm.Settings) (err erro
 	if len(next.Networks) <= len(was.Networks) {
 		return nil
 	}
-	for other, place := range m.Machines() {
+	for other, place := range m.Agent.Machines() {
 		if both := (vm.Place{Settings: next, Folder: folder}).Shares(place); other != name && both != "" &&
 			(vm.Place{Settings: was, Folder: folder}).Shares(place) == "" {
 			return rpcerr.Refused(catalog.MACAddressTaken.Err(other, both))
 		}
 	}
-	if other, shared := m.RunsWithIdentityOf(name, next); other != "" {
+	if other, shared := m.Agent.RunsWithIdentityOf(name, next); other != "" {
 		return rpcerr.Refused(catalog.MACAddressRunning.Err(other, shared))
 	}
 	return nil

@@ -42,7 +42,7 @@ func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Chan
 		return changes.SetDisk{Disk: d.Disk, Bus: d.Bus, MaxIOPS: d.MaxIops, MaxThroughput: d.MaxThroughput, NoBackup: d.NoBackup}, nil
 	case *apipb.VmChangeRequest_GrowDisk:
 		c := changes.GrowDisk{Disk: k.GrowDisk.Disk, Size: k.GrowDisk.Size}
-		if other := m.VolumeOf(changes.DiskPath(m.Folder(volume, r.Name), c.Disk)); other != "" {
+		if other := m.VolumeOf(changes.DiskPath(m.Agent.Folder(volume, r.Name), c.Disk)); other != "" {
 			volume = other
 		}
 		return c, m.DiskSizeCheck(volume)(c.Size)

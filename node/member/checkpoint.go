@@ -41,8 +41,8 @@ func (m *Member) withCheckpoints(ctx context.Context, name string) (*pb.Group, e
 	if err != nil {
 		return nil, err
 	}
-	folder := m.HomeOf(g.Name)
-	err = inFolder(ctx, func(ctx context.Context) error { _, err := m.Checkpoints.Adopt(ctx, name, folder); return err })
+	folder := m.Agent.HomeOf(g.Name)
+	err = inFolder(ctx, func(ctx context.Context) error { _, err := m.Agent.Checkpoints.Adopt(ctx, name, folder); return err })
 	if err != nil {
 		return g, err
 	}
@@ -108,7 +108,7 @@ func (m *Member) ListCheckpoints(ctx context.Context, name string, askOwner bool
 		}
 	}
 	measured := make(chan overlay.Usage, 1)
-	folder := m.HomeOf(name)
+	folder := m.Agent.HomeOf(name)
 	if err == nil && len(g.Checkpoints.GetList()) > 0 {
 		_ = inFolder(ctx, func(context.Context) error { u, err := overlay.Measure(folder); measured <- u; return err })
 	}
@@ -118,7 +118,7 @@ func (m *Member) ListCheckpoints(ctx context.Context, name string, askOwner bool
 	default:
 	}
 	out := answer.Checkpoints(g, used.Layers, used.States)
-	out.MergedBytes, out.MergeBytes = m.Checkpoints.Merging(name)
+	out.MergedBytes, out.MergeBytes = m.Agent.Checkpoints.Merging(name)
 	return out, nil
 }
 
@@ -150,7 +150,8 @@ func (m *Member) requestOfOwner(ctx context.Context, name string, cmd *pb.Comman
 	if err != nil {
 		return 0, err
 	}
-	return res.Number, m.Until(ctx, m.StateTime(name), "the owner of "+name+" has changed its checkpoints", func(s *pb.State) (bool, error) {
+	awaited := "the owner of " + name + " has changed its checkpoints"
+	return res.Number, m.Until(ctx, m.Agent.StateTime(name), awaited, func(s *pb.State) (bool, error) {
 		cp := s.Groups[name].GetCheckpoints()
 		if cp.GetFailed() == res.Number {
 			what := catalog.CheckpointNotCreated.With(name)
@@ -193,8 +194,8 @@ func (m *Member) revert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, rev
 	if err != nil {
 		return "", err
 	}
-	entry = m.KeptInTrash(g.Volume, checkpoint.TrashID(name, cluster.CheckpointOf(g.Checkpoints, g.Checkpoints.Current), id))
-	err = m.Until(ctx, m.StateTime(name), name+" runs again", func(s *pb.State) (bool, error) {
+	entry = m.Agent.KeptInTrash(g.Volume, checkpoint.TrashID(name, cluster.CheckpointOf(g.Checkpoints, g.Checkpoints.Current), id))
+	err = m.Until(ctx, m.Agent.StateTime(name), name+" runs again", func(s *pb.State) (bool, error) {
 		g := s.Groups[name]
 		if g.GetStatus().GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Restarts > 0 {
 			return false, rpcerr.Refused(catalog.RevertedButNotStarted.Err(name, to.Name, g.Status.CodedDetail.Text(g.Status.Detail)))
@@ -258,7 +259,7 @@ func (m *Member) UntilRevertIsWritten(ctx context.Context, name, folder string) 
 	deadline := time.After(revertPatience)
 	for {
 		// With an index that cannot be read, the owner does not rewrite the settings either.
-		if index, err := m.Checkpoints.Folders.Index(ctx, folder); err != nil || index.GetReverted() == reverted {
+		if index, err := m.Agent.Checkpoints.Folders.Index(ctx, folder); err != nil || index.GetReverted() == reverted {
 			return ctx.Err()
 		}
 		select {
@@ -278,7 +279,7 @@ func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name stri
 		return rpcerr.Refused(err)
 	}
 	if name == "" {
-		cp, err := m.Checkpoints.Folders.Index(ctx, c.From)
+		cp, err := m.Agent.Checkpoints.Folders.Index(ctx, c.From)
 		if g, _ := m.machineNamed(machine); g != nil && cluster.CheckpointsUnsettled(g) {
 			return rpcerr.Refused(catalog.CheckpointIndexPending.Err(machine))
 		}
@@ -305,7 +306,7 @@ func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name stri
 			err = overlay.RestoreTPM(c.From, of.Id, to)
 		}
 		// A merge changes the layers of a checkpoint only after the checkpoint was deleted.
-		now, nowErr := m.GroupNow(ctx, machine)
+		now, nowErr := m.Agent.GroupNow(ctx, machine)
 		if still := cluster.CheckpointOf(now.GetCheckpoints(), of.Id); nowErr == nil && (still == nil || still.Deleted) {
 			return catalog.CheckpointDeletedInCopy.Err(of.Name)
 		}

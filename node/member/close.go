@@ -20,9 +20,9 @@ const closeMargin = time.Minute
 // UntilClosed waits until a volume is closed on every node, or until it is removed if the callback still
 // accepts that. On a timeout the error lists what is still pending. saves means that VMs are saved first.
 func (m *Member) UntilClosed(ctx context.Context, name string, still func(*pb.Volume) error, saves bool) error {
-	limit := m.LongestStop(ctx, name) + closeMargin
+	limit := m.Agent.LongestStop(ctx, name) + closeMargin
 	if saves {
-		limit += m.VolumeStateTime(name)
+		limit += m.Agent.VolumeStateTime(name)
 	}
 	err := m.Until(ctx, limit, name+" is closed on every node", func(s *pb.State) (bool, error) {
 		v := s.Volumes[name]
@@ -87,26 +87,26 @@ func (m *Member) CheckClosed(ctx context.Context, v *pb.Volume, repair bool) (*k
 		key = cluster.Key(cluster.KeyTag(s.Cluster.Id), m.ID.NodeID, epoch)
 	})
 	q := &keeperpb.CheckRequest{
-		Volume: v.Name, Repair: repair, Lun: m.Lun(cluster.DiskURL(d, m.ID.NodeID)), Id: v.Disk, Key: key, Epoch: v.Epoch,
+		Volume: v.Name, Repair: repair, Lun: m.Agent.Lun(cluster.DiskURL(d, m.ID.NodeID)), Id: v.Disk, Key: key, Epoch: v.Epoch,
 	}
 	if !repair {
-		res, err := m.Keeper.Check(ctx, connect.NewRequest(q))
+		res, err := m.Agent.Keeper.Check(ctx, connect.NewRequest(q))
 		if err != nil {
 			return nil, err
 		}
 		return res.Msg, nil
 	}
 	lane := cluster.CloseVolume{Volume: v.Name}.Lane()
-	if !m.Busy.Begin(lane) {
+	if !m.Agent.Busy.Begin(lane) {
 		return nil, rpcerr.Refused(catalog.VolumeOpeningOrClosing.Err(v.Name))
 	}
-	defer func() { m.Busy.End(lane); m.Poke() }() // the agent then reports the volume as closed again
+	defer func() { m.Agent.Busy.End(lane); m.Agent.Poke() }() // the agent then reports the volume as closed again
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{
 		Name: v.Name, Node: m.ID.NodeID, NodeEpoch: epoch, CloseEpoch: v.CloseEpoch, Status: &pb.VolumeStatus{State: cluster.Repairing},
 	}}}); err != nil {
 		return nil, err
 	}
-	res, err := m.Keeper.Check(ctx, connect.NewRequest(q))
+	res, err := m.Agent.Keeper.Check(ctx, connect.NewRequest(q))
 	if err != nil {
 		return nil, err
 	}

@@ -146,7 +146,7 @@ func (m *Member) Admit(ctx context.Context, others []*Enrollee, tell Teller) err
 		if err := m.AdmitOne(ctx, o, joinTimeout); err != nil {
 			return catalog.NodeAddFailed.Err(o.Name, err)
 		}
-		if text := m.ProcessorLacks(o.Name); text != "" {
+		if text := m.Agent.ProcessorLacks(o.Name); text != "" {
 			tell.Warn("processor", "%s", text)
 		}
 		for _, text := range m.missingNetworks(o.Name) {

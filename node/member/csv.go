@@ -33,7 +33,7 @@ func (m *Member) Format(ctx context.Context, d *pb.Disk, name string, force bool
 	ctx, cancel := context.WithTimeout(ctx, volumeTimeout)
 	defer cancel()
 	_, err := m.Server.Keeper().Format(ctx, connect.NewRequest(&keeperpb.FormatRequest{
-		Lun: m.Lun(cluster.DiskURL(d, m.ID.NodeID)), Volume: name, ClusterId: m.ID.ClusterID, Force: force,
+		Lun: m.Agent.Lun(cluster.DiskURL(d, m.ID.NodeID)), Volume: name, ClusterId: m.ID.ClusterID, Force: force,
 	}))
 	if connect.CodeOf(err) == connect.CodeAlreadyExists {
 		return rpcerr.Refused(catalog.KeepVolumeAdvice.Err(agent.Plain(err)))
@@ -50,7 +50,7 @@ func (m *Member) AdoptVolume(ctx context.Context, d *pb.Disk, q *apipb.CsvAddReq
 	ctx, cancel := context.WithTimeout(ctx, volumeTimeout)
 	defer cancel()
 	res, err := m.Server.Keeper().Adopt(ctx, connect.NewRequest(&keeperpb.AdoptRequest{
-		Lun: m.Lun(cluster.DiskURL(d, m.ID.NodeID)), Volume: q.Name, ClusterId: m.ID.ClusterID, Force: q.Force, Key: key,
+		Lun: m.Agent.Lun(cluster.DiskURL(d, m.ID.NodeID)), Volume: q.Name, ClusterId: m.ID.ClusterID, Force: q.Force, Key: key,
 	}))
 	if err != nil {
 		return "", 0, err

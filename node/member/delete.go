@@ -18,7 +18,7 @@ import (
 // FindOnly is Find for irreversible operations: it refuses to choose between directories on several volumes.
 func (m *Member) FindOnly(name, volume string) (string, error) {
 	found, err := m.Find(name, volume)
-	if err != nil || volume != "" || m.Known(name) {
+	if err != nil || volume != "" || m.Agent.Known(name) {
 		return found, err
 	}
 	var others []string
@@ -33,7 +33,7 @@ func (m *Member) FindOnly(name, volume string) (string, error) {
 
 // UsedByOthers returns a file in a VM's directory that another VM uses, and that VM.
 func (m *Member) UsedByOthers(name, folder string) (path, user string) {
-	by, _ := m.MediaUsers()
+	by, _ := m.Agent.MediaUsers()
 	for _, path := range slices.Sorted(maps.Keys(by)) {
 		for _, user := range by[path] {
 			if user != name && agent.IsBelow(folder, path) {
@@ -62,7 +62,7 @@ func (m *Member) ToDelete(name, folder string) (*apipb.VmDeleteResponse, error) 
 	}
 	out := &apipb.VmDeleteResponse{Folder: filepath.Clean(folder), Stays: place.DisksElsewhere()}
 	if len(place.Annexed()) > 0 {
-		users, _ := m.MediaUsers()
+		users, _ := m.Agent.MediaUsers()
 		out.Stays = slices.DeleteFunc(out.Stays, func(path string) bool {
 			own := vm.IsAnnexed(folder, path) && len(users[path]) <= 1
 			if own {

@@ -30,7 +30,7 @@ func (m *Member) AddDisk(ctx context.Context, set *pb.ResourceSet, force bool) (
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	s := m.CloneAfterHandovers()
+	s := m.Agent.CloneAfterHandovers()
 	var lun *pb.Disk
 	if named := res.Settings["lun"]; named != "" { // by name, ID, serial number or URL
 		if lun, err = DiskNamed(s, named); err != nil {
@@ -74,7 +74,7 @@ func (m *Member) makeImage(ctx context.Context, s *pb.State, set *pb.ResourceSet
 	if err != nil {
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	if err := filesystem.Create(ctx, m.ImageOf(set.Group, res), size); err != nil {
+	if err := filesystem.Create(ctx, m.Agent.ImageOf(set.Group, res), size); err != nil {
 		return catalog.DiskCreationFailed.Err(res.Name, err)
 	}
 	return nil

@@ -22,11 +22,9 @@ import (
 
 // newTestMember returns a member that has only a node ID and a database filled by change.
 func newTestMember(node uint64, change func(*pb.State)) *Member {
-	m := &Member{
-		Agent: &agent.Agent{
-			Config: agent.Config{ID: &trust.Identity{NodeID: node, NodeName: fmt.Sprintf("s%d", node)}, DB: localdb.New(), Log: zap.NewNop()},
-		},
-	}
+	m := New(&agent.Agent{
+		Config: agent.Config{ID: &trust.Identity{NodeID: node, NodeName: fmt.Sprintf("s%d", node)}, DB: localdb.New(), Log: zap.NewNop()},
+	})
 	m.DB.View(change) // no other goroutine uses the state yet
 	return m
 }
@@ -49,7 +47,8 @@ func withLUN(t *testing.T) (*nodedtest.LUN, *Member, *pb.Resource) {
 			"naa.1": {Id: "naa.1", Name: "Cluster Disk 1", Url: "/dev/there", NodeUrls: map[uint64]string{2: "/dev/here"}},
 		}
 	})
-	m.Server, m.Keeper = &agent.Server{SAN: s}, k
+	m.Server, m.Agent.Keeper = &agent.Server{SAN: s}, k
+	m.Agent.Server = m.Server
 	return k, m, &pb.Resource{
 		Name: "data", Type: resources.TypeDisk, Settings: map[string]string{"lun": "Cluster Disk 1", "mount": filepath.Join(t.TempDir(), "db")},
 	}

@@ -41,7 +41,7 @@ func (m *Member) eraseDroppedWitness(ctx context.Context, before *pb.Quorum) {
 		} else if before.WitnessShare != "" {
 			err = m.eraseWitnessShare(m.Ctx, before.WitnessShare)
 		}
-		m.ReportJob(eraseJob, "", err)
+		m.Agent.ReportJob(eraseJob, "", err)
 	}()
 	select {
 	case <-done:

@@ -14,7 +14,7 @@ import (
 
 // MachineTypeForNew returns the machine type of a new VM.
 func (m *Member) MachineTypeForNew(ctx context.Context) string {
-	name := m.Types.ForNew(ctx, m.Host.Program())
+	name := m.Agent.Types.ForNew(ctx, m.Agent.Host.Program())
 	m.DB.View(func(s *pb.State) { name = cluster.MachineTypeForNew(s, name) })
 	return name
 }
@@ -40,7 +40,7 @@ func (m *Member) CertificatesOf(ctx context.Context, folder string, s vm.Setting
 	}
 	var file []byte
 	err := inFolder(ctx, func(ctx context.Context) error {
-		cp, err := m.Checkpoints.Folders.Index(ctx, folder)
+		cp, err := m.Agent.Checkpoints.Folders.Index(ctx, folder)
 		if err == nil {
 			file, err = checkpoint.DisksOf(folder, cp).ReadVariables(ctx, disk, cluster.PresentLayers(cp))
 		}

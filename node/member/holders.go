@@ -44,7 +44,7 @@ func (h Holders) add(uuid string, holder Holder) {
 
 // Holders reads the settings of all VMs on the volumes and in the trash.
 func (m *Member) Holders(ctx context.Context) Holders {
-	all, places := Holders{}, m.PlacesOnVolumes()
+	all, places := Holders{}, m.Agent.PlacesOnVolumes()
 	m.DB.View(func(s *pb.State) {
 		for _, p := range places {
 			holder := Holder{Name: p.Name, Tags: p.Tags, Folder: p.Folder}
@@ -77,7 +77,7 @@ func (m *Member) TagsIn(ctx context.Context, e Trashed) []string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, agent.SettingsRead)
 	defer cancel()
-	revival := vm.Revival{From: m.Bin(e.Volume).Content(e.ID), Name: e.Machine, Folder: m.Folder(e.Volume, e.Machine)}
+	revival := vm.Revival{From: m.Agent.Bin(e.Volume).Content(e.ID), Name: e.Machine, Folder: m.Agent.Folder(e.Volume, e.Machine)}
 	settings, _ := agent.Awaited(ctx, func() (vm.Settings, error) {
 		settings, _, err := revival.Settings()
 		return settings, err

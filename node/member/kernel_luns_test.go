@@ -74,7 +74,8 @@ func TestMissingWitnessIsExplained(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := newTestMember(1, func(s *pb.State) { s.Nodes = map[uint64]*pb.Node{1: {Id: 1, Name: "s1"}, 2: {Id: 2, Name: "s2"}} })
-	m.Server, m.Agent.Cluster = &agent.Server{SAN: s}, withoutPeers{}
+	m.Server, m.Replicator = &agent.Server{SAN: s}, withoutPeers{}
+	m.Agent.Server, m.Agent.Cluster = m.Server, withoutPeers{}
 	warnings := ""
 	m.explainMissingWitness(t.Context(), func(p *apipb.Progress) error { warnings += p.Warning + "\n"; return nil })
 	for _, want := range []string{"s1 does not offer /dev/disk/by-id/nvme-uuid.1", "mounted at /srv", "quorum set"} {

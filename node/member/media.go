@@ -39,7 +39,7 @@ func (m *Member) placeFor(volume string) (agent.MediaPlace, error) {
 		return own, nil
 	}
 	var err error
-	m.ViewAfterHandovers(func(s *pb.State) {
+	m.Agent.ViewAfterHandovers(func(s *pb.State) {
 		if volume, err = VolumeFor(s, volume); err == nil {
 			err = agent.NotDirect(volume, s.Volumes[volume].Status[m.ID.NodeID].GetState())
 		}
@@ -47,7 +47,7 @@ func (m *Member) placeFor(volume string) (agent.MediaPlace, error) {
 	if err != nil {
 		return agent.MediaPlace{}, err
 	}
-	place := m.MediaOn(volume)
+	place := m.Agent.MediaOn(volume)
 	return place, place.Make()
 }
 
@@ -80,7 +80,7 @@ func (m *Member) prepareUpload(start *apipb.MediumStart) (agent.MediaPlace, erro
 
 // Clean removes the remains of uploads that a crash interrupted.
 func (m *Member) Clean(p agent.MediaPlace) {
-	m.ReportJob("removing unfinished uploads from "+p.Folder, "", m.Uploads.Clean(p.Store, time.Now()))
+	m.Agent.ReportJob("removing unfinished uploads from "+p.Folder, "", m.Agent.Uploads.Clean(p.Store, time.Now()))
 }
 
 // Replaceable refuses to replace an image that a VM uses.
@@ -88,5 +88,5 @@ func (m *Member) Replaceable(place agent.MediaPlace, start *apipb.MediumStart) e
 	if _, err := place.Stat(start.Name); errors.Is(err, fs.ErrNotExist) || !start.Replace {
 		return nil // Begin refuses an existing file
 	}
-	return m.Unused(filepath.Join(place.Folder, start.Name))
+	return m.Agent.Unused(filepath.Join(place.Folder, start.Name))
 }

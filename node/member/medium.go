@@ -40,12 +40,12 @@ func (m *Member) ChangeMedium(ctx context.Context, name, folder, iso string, for
 // RunningMachine returns the handle of a VM that has a process on this node, or nil. It also finds VMs that a
 // freshly started clusterd has not scanned yet.
 func (m *Member) RunningMachine(ctx context.Context, name string) (*vm.Machine, error) {
-	if mc, is := m.Machine(name).(*vm.Machine); is && !mc.Gone() {
+	if mc, is := m.Agent.Machine(name).(*vm.Machine); is && !mc.Gone() {
 		return mc, nil
 	}
-	mc, err := m.Host.Lookup(ctx, name)
+	mc, err := m.Agent.Host.Lookup(ctx, name)
 	if mc != nil {
-		m.Adopt(mc)
+		m.Agent.Adopt(mc)
 	}
 	return mc, err
 }

@@ -15,17 +15,27 @@ import (
 	"net/http"
 	"sync"
 
+	"go.uber.org/zap"
+
 	"quorate/cluster/api/apipb/apipbconnect"
+	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/consensus"
 	"quorate/cluster/trust"
 	"quorate/node/agent"
+	"quorate/node/link/peer"
+	"quorate/node/localdb"
 	"quorate/quorum"
 	"quorate/quorum/witness"
-
-	"quorate/node/localdb"
 )
 
-// Cluster is the member's interface to consensus, in addition to agent.Cluster.
+// Replicator is the part of the interface to consensus that a member shares with its agent. agent.Cluster describes the methods.
+type Replicator interface {
+	Propose(ctx context.Context, cmd *pb.Command) (*pb.Result, error)
+	Barrier(ctx context.Context) error
+	RemoteTo(node uint64) (r *peer.Node, done func(), err error)
+}
+
+// Cluster is the rest of the member's interface to consensus.
 type Cluster interface {
 	// LeaderNode returns the leader's node ID, or 0.
 	LeaderNode() uint64
@@ -59,8 +69,16 @@ type Keys interface {
 
 // Member is a node's running membership in its cluster.
 type Member struct {
+	Replicator
 	Cluster
-	*agent.Agent
+	// Agent runs this node's VMs and resources, and knows what only this node has.
+	Agent  *agent.Agent
+	Server *agent.Server
+	ID     *trust.Identity
+	DB     *localdb.Database
+	Log    *zap.Logger
+	// Ctx is cancelled when the membership ends.
+	Ctx context.Context
 	// Incarnation is the cluster's incarnation, which grows when quorum is forced.
 	Incarnation uint64
 	Raft        *consensus.Replica
@@ -72,4 +90,9 @@ type Member struct {
 	claiming agent.Lanes // the disks that this node is preparing
 	growing  sync.Mutex  // held while a running VM gets memory or vCPUs
 	placing  sync.Mutex  // held from the choice of a node for a start until that start is committed
+}
+
+// New returns the member whose identity, replica and lifetime are those of an agent. The caller sets the other exported fields.
+func New(a *agent.Agent) *Member {
+	return &Member{Replicator: a.Cluster, Agent: a, Server: a.Server, ID: a.ID, DB: a.DB, Log: a.Log, Ctx: a.Ctx}
 }

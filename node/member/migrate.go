@@ -31,7 +31,7 @@ const (
 // MoveTarget returns the target and the source of a migration. The target is the named node, or the best one
 // by placement.
 func (m *Member) MoveTarget(name, node string) (to, from uint64, err error) {
-	s := m.CloneAfterHandovers()
+	s := m.Agent.CloneAfterHandovers()
 	g := s.Groups[name]
 	if g == nil {
 		return 0, 0, rpcerr.NotFound(catalog.NotHighlyAvailable.Err(name))
@@ -68,7 +68,7 @@ func (m *Member) MoveTarget(name, node string) (to, from uint64, err error) {
 // movesAt asks a node for its current and past outgoing migrations: one, or all if id is 0.
 func (m *Member) movesAt(ctx context.Context, node, id uint64) ([]*apipb.MigrationUpdate, error) {
 	if node == m.ID.NodeID {
-		return m.Moves.List(id), nil
+		return m.Agent.Moves.List(id), nil
 	}
 	r, done, err := m.RemoteTo(node)
 	if err != nil {

@@ -26,7 +26,7 @@ func (m *Member) Compare(ctx context.Context, mc agent.Machine, to uint64, res *
 	if err != nil {
 		return err
 	}
-	found, err := m.Suits(ctx, settings, volume, to)
+	found, err := m.Agent.Suits(ctx, settings, volume, to)
 	for _, f := range found {
 		res.Findings = append(res.Findings, Finding(f.Severity, f.What, f.CodedText.Or(f.Text)))
 	}
@@ -72,14 +72,14 @@ func (m *Member) Check(ctx context.Context, mc agent.Machine, to uint64, res *ap
 	if err != nil {
 		return err
 	}
-	found, err := m.Suits(ctx, settings, volume, to)
+	found, err := m.Agent.Suits(ctx, settings, volume, to)
 	if err != nil {
 		res.Findings = append(res.Findings, Finding(migration.Fault, "path", message.OfError(err)))
 	}
 	for _, f := range found {
 		res.Findings = append(res.Findings, Finding(f.Severity, f.What, f.CodedText.Or(f.Text)))
 	}
-	way, dial, skipped, err := m.FindRoute(ctx, to, port, ways)
+	way, dial, skipped, err := m.Agent.FindRoute(ctx, to, port, ways)
 	for _, text := range skipped {
 		res.Findings = append(res.Findings, Finding(migration.Warning, "path", text))
 	}
@@ -87,7 +87,7 @@ func (m *Member) Check(ctx context.Context, mc agent.Machine, to uint64, res *ap
 		res.Findings = append(res.Findings, Finding(migration.Fault, "path", message.OfError(err)))
 		return nil
 	}
-	c, seen, why, err := m.CarriageTo(ctx, mc, to, settings.MemoryMiB, true, opts, dial)
+	c, seen, why, err := m.Agent.CarriageTo(ctx, mc, to, settings.MemoryMiB, true, opts, dial)
 	if err != nil {
 		return err
 	}

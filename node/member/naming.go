@@ -14,11 +14,11 @@ import (
 // MachineNamed returns the exact spelling of a VM's name, searching the volumes for VMs that are not in the
 // database. Unresponsive volumes are skipped.
 func (m *Member) MachineNamed(ctx context.Context, name string) string {
-	if m.Known(name) {
+	if m.Agent.Known(name) {
 		return name
 	}
 	var volumes []string
-	m.ViewAfterHandovers(func(s *pb.State) {
+	m.Agent.ViewAfterHandovers(func(s *pb.State) {
 		for v, of := range s.Volumes {
 			if state := of.Status[m.ID.NodeID].GetState(); state == "direct" || state == "redirected" {
 				volumes = append(volumes, v)

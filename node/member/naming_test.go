@@ -46,6 +46,7 @@ func TestHungVolumeDoesNotBlockNameLookup(t *testing.T) {
 	}
 	m := newTestMember(1, func(s *pb.State) { s.Volumes = volumes })
 	m.Server = &agent.Server{Opt: options.Node{StorageDir: root}}
+	m.Agent.Server = m.Server
 	if err := os.Mkdir(filepath.Join(root, "Volume2", "Web"), 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ func (m *Member) HasQuorum() bool { return m.LeaderNode() != 0 && m.Standing().S
 func (m *Member) NodedStatus() *keeperpb.StatusResponse {
 	ctx, cancel := context.WithTimeout(m.Ctx, nodedStatusTimeout)
 	defer cancel()
-	res, err := m.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
+	res, err := m.Agent.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
 	if err != nil {
 		return nil
 	}

@@ -50,12 +50,12 @@ func (m *Member) resourceAfter(set *pb.ResourceSet) *pb.Resource {
 // Other errors are left to the database.
 func (m *Member) CheckAgent(ctx context.Context, set *pb.ResourceSet) error {
 	next := m.resourceAfter(set)
-	if next == nil || next.Type != resources.TypeOCF || m.Roles.Err != nil {
+	if next == nil || next.Type != resources.TypeOCF || m.Agent.Roles.Err != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
-	return agent.OcfAgent(m.Roles.Host, set.Group, next).Validate(ctx)
+	return agent.OcfAgent(m.Agent.Roles.Host, set.Group, next).Validate(ctx)
 }
 
 // ResourcesOf returns the named resource of a group, or all of them if name is empty.

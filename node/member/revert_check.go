@@ -52,7 +52,7 @@ func (m *Member) CheckRevert(ctx context.Context, r *apipb.CheckpointRevertReque
 
 // checkRevert refuses a revert that would power a VM off, discard its state, and then fail.
 func (m *Member) checkRevert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, k *pb.CheckpointRevert) error {
-	folder := m.Folder(g.Volume, g.Folder)
+	folder := m.Agent.Folder(g.Volume, g.Folder)
 	var problems []message.Text
 	remedy := catalog.NothingChanged.With()
 	err := inFolder(ctx, func(context.Context) error { return m.checkRevertFiles(g, to, folder) })
@@ -84,10 +84,10 @@ func (m *Member) checkRevertFiles(g *pb.Group, to *pb.Checkpoint, folder string)
 		}
 	}
 	need := int64(len(disks.All)+1) * revertSpace
-	if free, err := m.Bin(g.Volume).AvailableFor(need); err == nil && free < need {
+	if free, err := m.Agent.Bin(g.Volume).AvailableFor(need); err == nil && free < need {
 		return rpcerr.Refused(catalog.RevertNeedsSpace.Err(g.Volume, g.Name, need>>20, free>>10))
 	}
-	if err := m.PrepareTrash(g.Volume); err != nil {
+	if err := m.Agent.PrepareTrash(g.Volume); err != nil {
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	return nil
@@ -104,7 +104,7 @@ func (m *Member) resumeProblems(ctx context.Context, g *pb.Group, to *pb.Checkpo
 	}
 	then.Name = g.Name
 	place := vm.Place{Settings: then, Folder: folder}
-	problems, err := m.StartProblems(ctx, place, to.Memory.By, g.Owner)
+	problems, err := m.Agent.StartProblems(ctx, place, to.Memory.By, g.Owner)
 	if err != nil {
 		return nil, catalog.ResumeUnchecked.Err(g.Name, err)
 	}
@@ -135,19 +135,19 @@ func (m *Member) bootProblems(ctx context.Context, g *pb.Group, folder string) (
 	}
 	s.ISO = "" // a VM with checkpoints starts without a missing ISO image
 	place := vm.Place{Settings: s, Folder: folder}
-	more, _ := m.StartProblems(ctx, place, nil, g.Owner) // if the node does not respond, the revert itself reports that
+	more, _ := m.Agent.StartProblems(ctx, place, nil, g.Owner) // if the node does not respond, the revert itself reports that
 	return append(problems, more...)
 }
 
 // SharedWithOthers returns a highly available VM other than self that has the UUID, a MAC address or a disk
 // of place, and the shared value.
 func (m *Member) SharedWithOthers(place vm.Place, self string) (other, shared string) {
-	all := m.Machines()
+	all := m.Agent.Machines()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if shared := place.Shares(all[name]); shared != "" && name != self {
 			return name, shared
 		}
 	}
-	other, identity := m.RunsWithIdentityOf(self, place.Settings) // a running process may have different settings than its file
+	other, identity := m.Agent.RunsWithIdentityOf(self, place.Settings) // a running process may have different settings than its file
 	return other, identity.String()
 }

@@ -27,9 +27,9 @@ import (
 func (m *Member) RemoveStates(name string) {
 	volume, err := m.Find(name, "")
 	if err == nil {
-		err = m.SweepStates(m.Folder(volume, name), name)
+		err = m.Agent.SweepStates(m.Agent.Folder(volume, name), name)
 	}
-	m.ReportJob("removing the discarded saved state of "+name, name, err)
+	m.Agent.ReportJob("removing the discarded saved state of "+name, name, err)
 }
 
 // MoveOff assigns a stopped VM to another node.
@@ -52,7 +52,7 @@ func (m *Member) SuitsOff(ctx context.Context, name string, to uint64) error {
 	var bad []string
 	var err error
 	if by != nil {
-		bad, err = m.Unsuited(ctx, name, volume, by, to)
+		bad, err = m.Agent.Unsuited(ctx, name, volume, by, to)
 	} else {
 		var settings vm.Settings
 		if settings, err = vm.Load(filepath.Join(m.Server.Opt.StorageDir, volume, folder)); errors.Is(err, os.ErrNotExist) {
@@ -77,7 +77,7 @@ func (m *Member) missingForStart(ctx context.Context, s vm.Settings, volume stri
 	for _, n := range s.Networks {
 		by.Networks = append(by.Networks, n.Name)
 	}
-	f, err := m.FactsAt(ctx, to, &apipb.MigrationFactsRequest{})
+	f, err := m.Agent.FactsAt(ctx, to, &apipb.MigrationFactsRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (m *Member) missingForStart(ctx context.Context, s vm.Settings, volume stri
 	by.CpuFamily = f.CpuFamily
 	by.CpuModelNumber = f.CpuModelNumber
 	by.QemuVersion = f.QemuVersion
-	return m.Unsuited(ctx, s.Name, volume, by, to)
+	return m.Agent.Unsuited(ctx, s.Name, volume, by, to)
 }
 
 // Settle moves a saved VM that is about to start to a suitable node, if its owner cannot resume it. The error
@@ -105,7 +105,7 @@ func (m *Member) Settle(ctx context.Context, name string) error {
 	candidates := cluster.Candidates(s)
 	cluster.Wish(s, g, candidates, time.Now())
 	for id := g.Owner; ; {
-		bad, err := m.Unsuited(ctx, name, g.Volume, g.Saved.By, id)
+		bad, err := m.Agent.Unsuited(ctx, name, g.Volume, g.Saved.By, id)
 		if err != nil {
 			bad = []string{fmt.Sprintf("%s does not report its properties: %v", cluster.NodeName(s, id), err)}
 		}

@@ -115,7 +115,7 @@ func (m *Member) sizeForStart(ctx context.Context, name string) *pb.MachineSize 
 	if !sized {
 		return nil
 	}
-	return m.SizeNow(ctx, name)
+	return m.Agent.SizeNow(ctx, name)
 }
 
 // cannotResumeOn returns the nodes that cannot resume a saved VM, with the reasons. It asks no node if the VM stays where Settle has
@@ -135,7 +135,7 @@ func (m *Member) cannotResumeOn(ctx context.Context, name string, wish cluster.S
 		case stays:
 			unfit[id] = "it was not checked for the saved state"
 		default:
-			bad, err := m.Unsuited(ctx, name, g.Volume, g.Saved.By, id)
+			bad, err := m.Agent.Unsuited(ctx, name, g.Volume, g.Saved.By, id)
 			if err != nil {
 				bad = []string{fmt.Sprintf("it does not report its properties: %v", err)}
 			}

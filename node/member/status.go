@@ -36,7 +36,7 @@ func (m *Member) statusOf(s *pb.State) *apipb.StatusResponse {
 	}
 	p, err := cluster.ProfileOf(s)
 	if err != nil {
-		p = m.Profile
+		p = m.Agent.Profile
 	}
 	res := &apipb.StatusResponse{
 		Cluster:    answer.Cluster(s),

@@ -17,7 +17,7 @@ import (
 
 // CancelStorageMove cancels a VM's storage move, and reports its progress until it has ended.
 func (m *Member) CancelStorageMove(ctx context.Context, name string, send func(*apipb.StorageUpdate) error) error {
-	g, err := m.GroupNow(ctx, name)
+	g, err := m.Agent.GroupNow(ctx, name)
 	if err != nil {
 		return connect.NewError(connect.CodeNotFound, err)
 	}
@@ -102,7 +102,7 @@ func (m *Member) storageUpdate(ctx context.Context, name string, move uint64) (u
 // storageProgress asks a node how much it has copied. It returns zeros if the node does not respond.
 func (m *Member) storageProgress(ctx context.Context, node uint64, name string, move uint64) (done, total int64) {
 	if node == m.ID.NodeID {
-		return m.Storage.Progress(name, move)
+		return m.Agent.Storage.Progress(name, move)
 	}
 	r, end, err := m.RemoteTo(node)
 	if err != nil {

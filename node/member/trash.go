@@ -52,7 +52,7 @@ func (t Trashed) Info(keep time.Duration) *apipb.TrashEntry {
 // message for each volume that is omitted.
 func (m *Member) ListTrash(ctx context.Context, only string) (all []Trashed, unreadable []message.Text, err error) {
 	states := map[string]string{}
-	m.ViewAfterHandovers(func(s *pb.State) {
+	m.Agent.ViewAfterHandovers(func(s *pb.State) {
 		if only != "" {
 			_, err = VolumeFor(s, only)
 		}
@@ -68,7 +68,7 @@ func (m *Member) ListTrash(ctx context.Context, only string) (all []Trashed, unr
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, trashTimeout)
-		entries, err := agent.Awaited(ctx, m.Bin(volume).List)
+		entries, err := agent.Awaited(ctx, m.Agent.Bin(volume).List)
 		cancel()
 		if err != nil {
 			unreadable = append(unreadable, catalog.VolumeWithCause.With(volume, message.OfError(err)))
@@ -149,10 +149,10 @@ func (m *Member) DeleteMachine(folder string, e trash.Entry) (id string, err err
 	if info, err := os.Lstat(folder); err != nil || !info.IsDir() {
 		return "", vm.Delete(folder) // Delete reports the problem
 	}
-	if id, err = m.Discard(volume, e, trash.Move(folder)); id == "" && err == nil {
+	if id, err = m.Agent.Discard(volume, e, trash.Move(folder)); id == "" && err == nil {
 		return "", vm.Delete(folder)
 	}
-	return m.KeptInTrash(volume, id), err
+	return m.Agent.KeptInTrash(volume, id), err
 }
 
 // ReplaceVia returns a function for vm.FromPoint.Discard, which stores the ID of the new trash entry in id.
@@ -160,11 +160,11 @@ func (m *Member) ReplaceVia(volume, name string, id *string) func(folder string)
 	return func(folder string) (movedTo string, err error) {
 		entry := m.MachineEntry(trash.Replaced, name, folder)
 		entry.ReplacedBy = m.committedRestoreOf(name)
-		if *id, err = m.Discard(volume, entry, trash.Move(folder)); *id == "" {
+		if *id, err = m.Agent.Discard(volume, entry, trash.Move(folder)); *id == "" {
 			return "", err
 		}
 		hold.At(context.Background(), "exchange", name)
-		return m.Bin(volume).Content(*id), err
+		return m.Agent.Bin(volume).Content(*id), err
 	}
 }
 
@@ -185,13 +185,13 @@ func (m *Member) committedRestoreOf(name string) (task uint64) {
 func (m *Member) TrashDisk(volume string, c changes.Change) (_ changes.Change, entry func() string, err error) {
 	d := &diskDiscarder{m: m, volume: volume}
 	if k, is := c.(changes.RemoveDisk); is && k.Delete {
-		if err := m.PrepareTrash(volume); err != nil {
+		if err := m.Agent.PrepareTrash(volume); err != nil {
 			return nil, nil, rpcerr.Refused(err)
 		}
 		k.Trash = d
 		c = k
 	}
-	return c, func() string { return m.KeptInTrash(d.volume, d.id) }, nil
+	return c, func() string { return m.Agent.KeptInTrash(d.volume, d.id) }, nil
 }
 
 // diskDiscarder implements changes.Discarder.
@@ -206,7 +206,7 @@ func (d *diskDiscarder) Discard(s vm.Settings, disk vm.Disk, path string) (kept 
 	d.volume = cmp.Or(d.m.VolumeOf(disk.Path), d.volume)
 	entry := diskEntry(s, disk)
 	entry.Tenure = d.m.tenureOf(s.Name)
-	d.id, err = d.m.Discard(d.volume, entry, trash.Move(path))
+	d.id, err = d.m.Agent.Discard(d.volume, entry, trash.Move(path))
 	return d.id != "", err
 }
 
@@ -230,10 +230,10 @@ func (m *Member) DropReverted(ctx context.Context, name string, had *pb.Checkpoi
 	if len(all) == 0 {
 		return nil
 	}
-	settings, _ := vm.Load(m.Folder(g.Volume, g.Folder))
+	settings, _ := vm.Load(m.Agent.Folder(g.Volume, g.Folder))
 	for _, t := range all {
 		// A copy of the VM's directory has the same checkpoints.
-		if strings.EqualFold(t.UUID, settings.UUID) && m.Bin(t.Volume).Delete(t.ID) == nil {
+		if strings.EqualFold(t.UUID, settings.UUID) && m.Agent.Bin(t.Volume).Delete(t.ID) == nil {
 			ids = append(ids, t.ID)
 			m.NoteAs(ctx, t.Volume, catalog.TrashEmptiedWithCheckpoint.With(t.Entry, t.Volume, t.Checkpoint.Name, t.ID))
 		}
@@ -260,7 +260,7 @@ func (m *Member) RestoreReverted(ctx context.Context, t Trashed, name string, ch
 	if id, err = m.revert(ctx, g, base, revert); err != nil {
 		return id, notKept, err
 	}
-	if err := m.Bin(t.Volume).Delete(t.ID); err != nil && !errors.Is(err, trash.ErrNoEntry) { // the entry still exists if it was copied
+	if err := m.Agent.Bin(t.Volume).Delete(t.ID); err != nil && !errors.Is(err, trash.ErrNoEntry) { // the entry still exists if it was copied
 		m.Log.Warn("a restored entry stays in the trash", zap.String("entry", t.ID), zap.Error(err))
 	}
 	return id, notKept, nil

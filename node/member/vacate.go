@@ -25,7 +25,7 @@ func (m *Member) vacate(ctx context.Context, d *pb.Disk, force bool, c vacate.Co
 	}
 	removed, err := vacate.Empty(ctx, lun, m.ID.ClusterID, witness.Key(m.ID.ClusterID, m.ID.NodeID, 0), force, c)
 	if removed != "" {
-		m.Note(d.Name, catalog.DiskTaken.With(d.Name, removed))
+		m.Agent.Note(d.Name, catalog.DiskTaken.With(d.Name, removed))
 	}
 	return err
 }

@@ -25,7 +25,7 @@ func (m *Member) NetworkFor(name string) (string, error) {
 		}
 		known = slices.Sorted(maps.Keys(s.VirtualNetworks))
 	})
-	there, why, err := m.NetworkAt(name)
+	there, why, err := m.Agent.NetworkAt(name)
 	if err != nil {
 		return "", err
 	}

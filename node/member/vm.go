@@ -49,7 +49,7 @@ func (m *Member) Find(name, volume string) (string, error) {
 	}
 	var volumes []string
 	states := map[string]string{}
-	m.ViewAfterHandovers(func(s *pb.State) {
+	m.Agent.ViewAfterHandovers(func(s *pb.State) {
 		volumes = slices.Sorted(maps.Keys(s.Volumes))
 		if g := s.Groups[name]; g.GetVolume() != "" { // another volume may hold a copy in progress
 			volumes = []string{g.Volume}
@@ -65,7 +65,7 @@ func (m *Member) Find(name, volume string) (string, error) {
 		if err := agent.NotDirect(v, states[v]); err != nil {
 			return "", err
 		}
-		if _, err := os.Stat(vm.SettingsPath(m.Folder(v, name))); err == nil {
+		if _, err := os.Stat(vm.SettingsPath(m.Agent.Folder(v, name))); err == nil {
 			return v, nil
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return "", catalog.VMSearchFailed.Err(name, v, err)

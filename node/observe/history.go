@@ -58,7 +58,7 @@ func measuredVM(ctx context.Context, m *member.Member, name string) (measuredObj
 			if err != nil {
 				return "", err
 			}
-			return member.PlaceOf(m.Folder(volume, name)).UUID, nil
+			return member.PlaceOf(m.Agent.Folder(volume, name)).UUID, nil
 		})
 		if err != nil {
 			return measuredObject{}, err

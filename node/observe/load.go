@@ -18,7 +18,7 @@ func (h *Handlers) Load(_ context.Context, r *connect.Request[apipb.LoadRequest]
 	if err != nil {
 		return nil, err
 	}
-	l, known := m.Meter.Load()
+	l, known := m.Agent.Meter.Load()
 	if !known {
 		return nil, connect.NewError(connect.CodeUnavailable, catalog.LoadJustStarted.Err(m.Server.Opt.Name))
 	}
@@ -27,7 +27,7 @@ func (h *Handlers) Load(_ context.Context, r *connect.Request[apipb.LoadRequest]
 		res.Traffic = h.vmTraffic.measure(time.Now(), func() map[string]trafficCounters {
 			machines := map[string]vmcounters.Machine{}
 			for name := range l.Machines {
-				if mc, is := m.Machine(name).(vmcounters.Machine); is {
+				if mc, is := m.Agent.Machine(name).(vmcounters.Machine); is {
 					machines[name] = mc
 				}
 			}

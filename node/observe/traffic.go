@@ -26,7 +26,7 @@ func (h *Handlers) CsvTraffic(
 	ctx, cancel := context.WithTimeout(ctx, trafficTime)
 	defer cancel()
 	res := &apipb.CsvTrafficResponse{}
-	own, err := m.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
+	own, err := m.Agent.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
 	if err == nil {
 		for _, v := range own.Msg.Volumes {
 			if t := v.Traffic; t != nil {

@@ -7,7 +7,6 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/node/agent"
 	"quorate/node/localdb"
 	"quorate/node/member"
 )
@@ -15,7 +14,7 @@ import (
 // TestResumedCreationSkipsAddressProbe checks that a resumed creation does not probe the address that the
 // cluster already holds.
 func TestResumedCreationSkipsAddressProbe(t *testing.T) {
-	m := &member.Member{Agent: &agent.Agent{Config: agent.Config{DB: localdb.New()}}}
+	m := &member.Member{DB: localdb.New()}
 	m.DB.View(func(s *pb.State) { s.Cluster = &pb.Cluster{Name: "c", Address: "192.168.100.200"} })
 	for _, ip := range []string{"", "192.168.100.200"} {
 		if err := (&Handlers{}).checkCreate(t.Context(), &apipb.CreateRequest{Name: "c", Ip: ip}, m); err != nil {

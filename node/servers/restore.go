@@ -242,7 +242,7 @@ func (r *restoring) resource(ctx context.Context, group string, res *pb.Resource
 		delete(res.Settings, "format")
 		end, err = r.m.AddDisk(ctx, set, r.force)
 	default:
-		if _, err = os.Stat(r.m.ImageOf(group, res)); err != nil {
+		if _, err = os.Stat(r.m.Agent.ImageOf(group, res)); err != nil {
 			err = catalog.ImageGone.Err(err)
 		}
 	}

@@ -72,7 +72,7 @@ func (h *Sites) ReplicaFailover(
 		return err
 	}
 	// Without the trash, the earlier copy would be deleted before the restore point is known to be intact.
-	if _, absent := os.Lstat(f.folder); r.Msg.Force && !r.Msg.StayOff && (absent != nil || f.m.TrashKeep() > 0) {
+	if _, absent := os.Lstat(f.folder); r.Msg.Force && !r.Msg.StayOff && (absent != nil || f.m.Agent.TrashKeep() > 0) {
 		if err := f.startEarly(r.Msg.Start); err != nil {
 			return err
 		}
@@ -107,7 +107,7 @@ func (h *Sites) newFailover(ctx context.Context, r *apipb.ReplicaFailoverRequest
 	if volume, _ := k.m.Find(f.name, ""); volume != "" {
 		f.volume = volume
 	}
-	f.folder = k.m.Folder(f.volume, f.name)
+	f.folder = k.m.Agent.Folder(f.volume, f.name)
 	return f, nil
 }
 
@@ -134,7 +134,7 @@ func (f *failover) wasInterrupted() (bool, error) {
 	if !cluster.Sends(f.replica) || f.replica.Conflict {
 		return false, nil
 	}
-	if f.m.Known(f.name) {
+	if f.m.Agent.Known(f.name) {
 		return false, rpcerr.Refused(catalog.FailoverFromWrongSite.Err(f.name, f.peer.Name))
 	}
 	return true, nil
@@ -147,7 +147,7 @@ func (f *failover) isPlanned(theirs *pb.ReplicaStanding) bool {
 
 // usesLocalCopy reports whether the VM's directory here is newer than its restore points.
 func (f *failover) usesLocalCopy(theirs *pb.ReplicaStanding) bool {
-	return !f.isPlanned(theirs) && f.req.Point == "" && (f.replica.LocalNewest || f.replica.Conflict) && f.m.Known(f.name)
+	return !f.isPlanned(theirs) && f.req.Point == "" && (f.replica.LocalNewest || f.replica.Conflict) && f.m.Agent.Known(f.name)
 }
 
 // emptyDisks names the disks of which a restore point has no data, because backups leave them out.
@@ -246,11 +246,11 @@ func (f *failover) renewLocalCopy(ctx context.Context) error {
 		Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: f.name, Detail: detail.String(),
 		CodedDetail: messagepb.Of(detail),
 	}
-	return f.m.Claims.Run(ctx, task, func(ctx context.Context) error {
-		if _, err := f.m.Claims.Commit(ctx); err != nil {
+	return f.m.Agent.Claims.Run(ctx, task, func(ctx context.Context) error {
+		if _, err := f.m.Agent.Claims.Commit(ctx); err != nil {
 			return err
 		}
-		return vm.RenewGeneration(f.m.HomeOf(f.name))
+		return vm.RenewGeneration(f.m.Agent.HomeOf(f.name))
 	})
 }
 

@@ -92,13 +92,13 @@ func (h *Sites) receive(
 			})
 			return is
 		}
-		m.ReportJob("removing old restore points of the replica of "+theirs.Machine, theirs.Machine, prune(ctx, st, theirs, needed))
+		m.Agent.ReportJob("removing old restore points of the replica of "+theirs.Machine, theirs.Machine, prune(ctx, st, theirs, needed))
 	}, report(&pb.ReplicaReceive{Point: point, Off: stored.Consistency == protection.Off})
 }
 
 // partialOf returns the directory in which an interrupted transfer of a VM from a peer is kept.
 func partialOf(m *member.Member, p *pb.Peer, machine string) string {
-	return partialDir(filepath.Join(m.Folder(p.Volume, agent.ReplicasFolder), p.Name), machine)
+	return partialDir(filepath.Join(m.Agent.Folder(p.Volume, agent.ReplicasFolder), p.Name), machine)
 }
 
 // prune removes a replica's expired restore points, unless they are being read or a VM needs them. Damaged restore
@@ -158,9 +158,9 @@ func (d *similarDisks) of(disk string) io.ReaderAt {
 }
 
 func (d *similarDisks) open(disk string) (io.ReaderAt, io.Closer, error) {
-	if r, _, err := replicaOf(d.m, d.machine); err == nil && r.LocalNewest && d.m.Known(d.machine) {
+	if r, _, err := replicaOf(d.m, d.machine); err == nil && r.LocalNewest && d.m.Agent.Known(d.machine) {
 		// The peer learns the checksums of this file, so it must be inside the VM's directory.
-		root, err := os.OpenRoot(d.m.HomeOf(d.machine))
+		root, err := os.OpenRoot(d.m.Agent.HomeOf(d.machine))
 		if err != nil {
 			return nil, nil, err
 		}

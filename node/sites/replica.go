@@ -37,7 +37,7 @@ func (h *Sites) ReplicaList(
 	if err != nil {
 		return nil, err
 	}
-	m.Current()
+	m.Agent.Current()
 	res := &apipb.ReplicaListResponse{}
 	m.DB.View(func(s *pb.State) { res.Replicas, res.Peers = answer.Replicas(s, time.Now()), answer.Peers(s) })
 	return connect.NewResponse(res), nil
@@ -77,7 +77,7 @@ func (h *Sites) ReplicaEnable(
 	if r.Msg.KeepMs != nil {
 		enable.KeepMs = *r.Msg.KeepMs
 	}
-	if had == nil && m.Known(name) {
+	if had == nil && m.Agent.Known(name) {
 		all, err := exchange(ctx, m, p.Name)
 		if err != nil {
 			return nil, rpcerr.Refused(catalog.NotReplicableNow.Err(name, errorMessage(err)))
@@ -119,7 +119,7 @@ func (h *Sites) ReplicaDisable(
 		return nil, err
 	}
 	if err := h.removePoints(ctx, m, p, name); err != nil {
-		return nil, rpcerr.Refused(catalog.ReplicaPointsRemain.Err(name, m.Folder(p.Volume, agent.ReplicasFolder), errorMessage(err)))
+		return nil, rpcerr.Refused(catalog.ReplicaPointsRemain.Err(name, m.Agent.Folder(p.Volume, agent.ReplicasFolder), errorMessage(err)))
 	}
 	return info, nil
 }

@@ -66,7 +66,7 @@ func (k *vmBuilder) changedWhileStandby(ctx context.Context) (vm.Settings, bool)
 	if volume == "" {
 		return vm.Settings{}, false
 	}
-	folder := k.m.Folder(volume, name)
+	folder := k.m.Agent.Folder(volume, name)
 	settings, err := k.m.SettingsIn(ctx, folder)
 	if err != nil {
 		return settings, false

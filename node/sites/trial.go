@@ -82,7 +82,7 @@ func (t *trial) Build(ctx context.Context, to provision.Target, commit func() er
 	if err := t.build(ctx, t.from, t.point, commit); err != nil {
 		return err
 	}
-	t.m.Note(t.replica.Machine, catalog.ReplicaTested.With(to.Name, t.point.ID, t.replica.Machine))
+	t.m.Agent.Note(t.replica.Machine, catalog.ReplicaTested.With(to.Name, t.point.ID, t.replica.Machine))
 	return nil
 }
 

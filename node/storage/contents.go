@@ -30,7 +30,7 @@ func (h *Handlers) VolumeContents(
 ) (*connect.Response[apipb.VolumeContentsResponse], error) {
 	return h.member.Respond(func(m *member.Member) (_ *apipb.VolumeContentsResponse, err error) {
 		name := r.Msg.Volume
-		m.ViewAfterHandovers(func(db *pb.State) {
+		m.Agent.ViewAfterHandovers(func(db *pb.State) {
 			if db.Volumes[name] == nil {
 				err = connect.NewError(connect.CodeNotFound, catalog.NoSuchVolume.Err(name))
 			} else if state := db.Volumes[name].Status[m.ID.NodeID].GetState(); state != "direct" && state != "redirected" {
@@ -43,8 +43,8 @@ func (h *Handlers) VolumeContents(
 		ctx, cancel := context.WithTimeout(ctx, contentsTimeout)
 		defer cancel()
 		return agent.Awaited(ctx, func() (*apipb.VolumeContentsResponse, error) {
-			places, unread := m.ReadablePlaces()
-			res, err := contentsOf(filepath.Join(m.Server.Opt.StorageDir, name), m.MediaOn(name).Folder, places)
+			places, unread := m.Agent.ReadablePlaces()
+			res, err := contentsOf(filepath.Join(m.Server.Opt.StorageDir, name), m.Agent.MediaOn(name).Folder, places)
 			if err == nil {
 				res.UnreadVolumes = unread
 			}

@@ -87,7 +87,7 @@ func (h *Handlers) VmUseCopy(
 		if err := m.Barrier(ctx); err != nil {
 			return nil, err
 		}
-		if !m.Known(r.Msg.Name) {
+		if !m.Agent.Known(r.Msg.Name) {
 			return nil, rpcerr.NotFound(catalog.NoHighlyAvailableVM.Err(r.Msg.Name))
 		}
 		for _, path := range []string{r.Msg.Path, r.Msg.Copy} {
@@ -95,6 +95,6 @@ func (h *Handlers) VmUseCopy(
 				return nil, rpcerr.Invalid(catalog.NoSuchImage.Err(path))
 			}
 		}
-		return &apipb.VmUseCopyResponse{}, relocate.UseCopy(ctx, m, m.HomeOf(r.Msg.Name), r.Msg)
+		return &apipb.VmUseCopyResponse{}, relocate.UseCopy(ctx, m, m.Agent.HomeOf(r.Msg.Name), r.Msg)
 	})
 }

@@ -63,7 +63,7 @@ func findObject(m *member.Member, s *pb.State, kind depend.Kind, r *apipb.NeedsS
 	names, listed := depend.Names(s, kind)
 	switch {
 	case kind == depend.Image:
-		place, one, err := m.MediumNamed(typed, "")
+		place, one, err := m.Agent.MediumNamed(typed, "")
 		if err != nil && filepath.IsAbs(typed) { // a VM may use a file outside the library
 			return depend.Object{Kind: kind, Name: filepath.Clean(typed)}, nil
 		}
@@ -120,7 +120,7 @@ type StoredNeeds struct {
 func ReadStoredNeeds(ctx context.Context, m *member.Member) (all StoredNeeds) {
 	var volumes []string
 	states := map[string]string{}
-	m.ViewAfterHandovers(func(s *pb.State) {
+	m.Agent.ViewAfterHandovers(func(s *pb.State) {
 		volumes, _ = depend.Names(s, depend.Volume)
 		for name, v := range s.Volumes {
 			states[name] = v.Status[m.ID.NodeID].GetState()
@@ -153,7 +153,7 @@ func ReadStoredNeeds(ctx context.Context, m *member.Member) (all StoredNeeds) {
 const storedNeedsTimeout = 5 * time.Second
 
 func readNeedsOn(m *member.Member, volume string) (n StoredNeeds, err error) {
-	places, err := m.PlacesOn(volume)
+	places, err := m.Agent.PlacesOn(volume)
 	if err != nil {
 		return n, err
 	}
@@ -171,7 +171,7 @@ func readNeedsOn(m *member.Member, volume string) (n StoredNeeds, err error) {
 			}
 		}
 	}
-	entries, _ := m.Bin(volume).List() // nothing can be restored from a trash that is unreadable
+	entries, _ := m.Agent.Bin(volume).List() // nothing can be restored from a trash that is unreadable
 	for _, e := range entries {
 		n.contents = append(n.contents, depend.Need{User: depend.Object{Kind: depend.Trash, Name: e.Machine}, Used: home})
 	}

@@ -25,7 +25,7 @@ func (h *Handlers) BalanceShow(
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	load := m.AskLoad(ctx)
+	load := m.Agent.AskLoad(ctx)
 	s := m.DB.Clone()
 	now := time.Now()
 	info := answer.Balance(s, load, now)
@@ -62,7 +62,7 @@ func (h *Handlers) BalanceSet(
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BalanceSet{BalanceSet: set}}); err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(answer.Balance(m.DB.Clone(), m.AskLoad(ctx), time.Now())), nil
+	return connect.NewResponse(answer.Balance(m.DB.Clone(), m.Agent.AskLoad(ctx), time.Now())), nil
 }
 
 // balanceIn converts the load-balancing settings in a request into a command.
@@ -107,7 +107,7 @@ func (h *Handlers) BalanceRun(
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	load, s := m.AskLoad(ctx), m.DB.Clone()
+	load, s := m.Agent.AskLoad(ctx), m.DB.Clone()
 	res := &apipb.BalanceRunResponse{}
 	for _, mv := range cluster.BalancePlan(s, load, time.Now()) {
 		info := answer.Move(s, mv)

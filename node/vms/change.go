@@ -45,7 +45,7 @@ func (h *Handlers) changeVM(ctx context.Context, m *member.Member, r *apipb.VmCh
 	if err != nil {
 		return nil, err
 	}
-	if err := m.Claims.Refusal(ctx, op, name); err != nil {
+	if err := m.Agent.Claims.Refusal(ctx, op, name); err != nil {
 		return nil, err
 	}
 	if _, err := savedForChange(ctx, m, r); err != nil {
@@ -67,7 +67,7 @@ func (h *Handlers) changeVM(ctx context.Context, m *member.Member, r *apipb.VmCh
 		if err := cluster.CheckTags(tags.All...); err != nil {
 			return nil, connect.NewError(connect.CodeInvalidArgument, err)
 		}
-		defer m.PublishTags(ctx, name)
+		defer m.Agent.PublishTags(ctx, name)
 	}
 	c, err := m.ChangeOf(at.volume, r)
 	if err != nil {
@@ -129,7 +129,7 @@ func (h *Handlers) checkAddedFile(ctx context.Context, m *member.Member, folder 
 	if !isAdd || add.Path == "" || h.member.AskedByRoot(ctx) {
 		return nil
 	}
-	if err := m.Host.CheckSharedBases(folder, vm.Disk{Path: add.Path, Format: strings.ToLower(add.Format)}); err != nil {
+	if err := m.Agent.Host.CheckSharedBases(folder, vm.Disk{Path: add.Path, Format: strings.ToLower(add.Format)}); err != nil {
 		return connect.NewError(connect.CodePermissionDenied, catalog.NeedsRoot.Err(err))
 	}
 	return nil
@@ -149,7 +149,7 @@ func checkDiskChange(ctx context.Context, m *member.Member, name, folder string,
 		return nil
 	}
 	var running *vm.Settings
-	if mc := m.Machine(name); mc != nil {
+	if mc := m.Agent.Machine(name); mc != nil {
 		if now, err := mc.Now(ctx); err == nil {
 			running = &now
 		}
@@ -188,7 +188,7 @@ func savedForChange(ctx context.Context, m *member.Member, r *apipb.VmChangeRequ
 // changeHere claims a VM on this node, and calls change with its directory. It fails if the VM has moved
 // while the claim was waiting.
 func changeHere(ctx context.Context, m *member.Member, task *pb.TaskBegin, change func(ctx context.Context, folder string) error) error {
-	return m.Claims.Run(ctx, task, func(ctx context.Context) error {
+	return m.Agent.Claims.Run(ctx, task, func(ctx context.Context) error {
 		at, err := locate(ctx, m, task.Machine)
 		if err == nil && at.there != nil {
 			at.done()
@@ -198,7 +198,7 @@ func changeHere(ctx context.Context, m *member.Member, task *pb.TaskBegin, chang
 			err = m.UntilRevertIsWritten(ctx, task.Machine, at.folder)
 		}
 		if err == nil {
-			ctx, err = m.Claims.Commit(ctx)
+			ctx, err = m.Agent.Claims.Commit(ctx)
 		}
 		if err != nil {
 			return err

@@ -14,7 +14,7 @@ func claimed[Req, Res any](ctx context.Context, m *member.Member, r *connect.Req
 	body func(context.Context, *member.Member, *connect.Request[Req]) (*Res, error),
 ) (*connect.Response[Res], error) {
 	var res *Res
-	err := m.Claims.Run(ctx, task, func(ctx context.Context) (err error) {
+	err := m.Agent.Claims.Run(ctx, task, func(ctx context.Context) (err error) {
 		res, err = body(ctx, m, r)
 		return err
 	})

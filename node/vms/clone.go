@@ -38,7 +38,7 @@ func (h *Handlers) VmClone(
 		if r.Msg.Checkpoint != "" {
 			task.Operation = pb.Operation_OPERATION_CHECKPOINT_CLONE
 		}
-		if err := m.Claims.Refusal(ctx, task.Operation, name); err != nil { // a VM that is being created or renamed cannot be found
+		if err := m.Agent.Claims.Refusal(ctx, task.Operation, name); err != nil { // a VM that is being created or renamed cannot be found
 			return nil, err
 		}
 		from, err := m.FindOnly(name, "")
@@ -54,7 +54,7 @@ func (h *Handlers) VmClone(
 			return nil, err
 		}
 		m.Log.Info("VM cloned", zap.String("machine", name), zap.String("clone", next))
-		return &apipb.VmCloneResponse{Folder: m.Folder(volume, next), Volume: volume}, nil
+		return &apipb.VmCloneResponse{Folder: m.Agent.Folder(volume, next), Volume: volume}, nil
 	})
 }
 
@@ -73,7 +73,7 @@ func (c *cloning) Plan(ctx context.Context, to provision.Target) (provision.Plan
 	if err != nil {
 		return provision.Plan{}, err
 	}
-	c.clone = vm.Clone{From: m.Folder(from, name), To: to.Folder, Keeps: m.TakesDisks, CheckFiles: m.Host.CheckFiles}
+	c.clone = vm.Clone{From: m.Agent.Folder(from, name), To: to.Folder, Keeps: m.TakesDisks, CheckFiles: m.Agent.Host.CheckFiles}
 	if caller := access.CallerOf(ctx); caller.AdministersByTagOnly() { // a template may be shared with other teams
 		c.clone.Tags = caller.AdministeredAmong(settings.Tags)
 	}
@@ -126,7 +126,7 @@ func (h *Handlers) offMachine(ctx context.Context, m *member.Member, name string
 	if volume, err = m.FindOnly(name, ""); err != nil {
 		return "", s, err
 	}
-	if s, err = vm.Load(m.Folder(volume, name)); err != nil {
+	if s, err = vm.Load(m.Agent.Folder(volume, name)); err != nil {
 		return "", s, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	return volume, s, nil

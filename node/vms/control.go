@@ -50,7 +50,7 @@ func (h *Handlers) VmControl(
 	if r.Msg.Wait {
 		limit := agent.StopMargin
 		if restarts {
-			limit += m.StopTime(ctx, name) + provisioner.StartTimeout
+			limit += m.Agent.StopTime(ctx, name) + provisioner.StartTimeout
 		}
 		err = m.Until(ctx, limit, fmt.Sprintf("the %s of %s is complete", r.Msg.Operation, name), func(s *pb.State) (bool, error) {
 			task := cluster.ControlTask(s, name, op, asked.Number)
@@ -69,7 +69,7 @@ func (h *Handlers) VmControl(
 // the volume in time, the restart proceeds: the VM's own node may reach it.
 func checkRestart(ctx context.Context, m *member.Member, name string) error {
 	readable := false
-	m.ViewAfterHandovers(func(s *pb.State) {
+	m.Agent.ViewAfterHandovers(func(s *pb.State) {
 		g := s.Groups[name]
 		readable = g.GetType() == cluster.TypeVM && g.Desire == pb.Desire_DESIRE_STARTED &&
 			agent.NotDirect(g.Volume, s.Volumes[g.Volume].GetStatus()[m.ID.NodeID].GetState()) == nil
@@ -82,7 +82,7 @@ func checkRestart(ctx context.Context, m *member.Member, name string) error {
 	}
 	reading, cancel := context.WithTimeout(ctx, agent.SettingsRead)
 	defer cancel()
-	folder := m.HomeOf(name)
+	folder := m.Agent.HomeOf(name)
 	settings, err := agent.Awaited(reading, func() (vm.Settings, error) { return vm.Load(folder) })
 	if err == nil {
 		m.DB.View(func(s *pb.State) {

@@ -29,7 +29,7 @@ func (h *Handlers) VmDelete(
 	}
 	// Check before the claim too, because the claim interrupts a backup.
 	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_DELETE, Machine: r.Msg.Name}
-	if err := m.Claims.Refusal(ctx, task.Operation, task.Machine); err != nil {
+	if err := m.Agent.Claims.Refusal(ctx, task.Operation, task.Machine); err != nil {
 		return nil, err
 	}
 	res, err := toDelete(ctx, m, r)
@@ -57,20 +57,20 @@ func toDelete(ctx context.Context, m *member.Member, r *connect.Request[apipb.Vm
 	if err != nil {
 		return nil, err
 	}
-	if mc, err := m.Host.Lookup(ctx, name); err != nil {
+	if mc, err := m.Agent.Host.Lookup(ctx, name); err != nil {
 		return nil, err
 	} else if mc != nil {
 		return nil, rpcerr.Refused(catalog.ProcessRemains.Err(name, m.Server.Opt.Name))
 	}
-	if res, err = m.ToDelete(name, m.Folder(volume, name)); err != nil {
+	if res, err = m.ToDelete(name, m.Agent.Folder(volume, name)); err != nil {
 		return nil, err
 	}
-	if err := m.PrepareTrash(volume); err != nil {
+	if err := m.Agent.PrepareTrash(volume); err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	res.HighlyAvailable = known
 	res.Saved = saved
-	res.TrashKeepMs = m.TrashKeep().Milliseconds()
+	res.TrashKeepMs = m.Agent.TrashKeep().Milliseconds()
 	return res, nil
 }
 
@@ -79,7 +79,7 @@ func (h *Handlers) deleteVM(
 ) (*apipb.VmDeleteResponse, error) {
 	res, err := toDelete(ctx, m, r)
 	if err == nil {
-		ctx, err = m.Claims.Commit(ctx)
+		ctx, err = m.Agent.Claims.Commit(ctx)
 	}
 	if err != nil {
 		return nil, err

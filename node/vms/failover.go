@@ -27,7 +27,7 @@ func (h *Handlers) FailoverList(
 	m.DB.View(func(s *pb.State) {
 		for _, f := range s.Failovers {
 			if r.Msg.Id == 0 || r.Msg.Id == f.Id {
-				res.Failovers = append(res.Failovers, answer.Failover(s, f, m.Profile))
+				res.Failovers = append(res.Failovers, answer.Failover(s, f, m.Agent.Profile))
 			}
 		}
 	})

@@ -26,10 +26,10 @@ func locate(ctx context.Context, m *member.Member, name string) (at location, er
 	m.DB.View(func(s *pb.State) { owner, at.volume = s.Groups[name].GetOwner(), s.Groups[name].GetVolume() })
 	switch {
 	case owner == m.ID.NodeID:
-		at.folder = m.HomeOf(name)
+		at.folder = m.Agent.HomeOf(name)
 	case owner == 0:
 		if at.volume, err = m.Find(name, ""); err == nil {
-			at.folder = m.Folder(at.volume, name)
+			at.folder = m.Agent.Folder(at.volume, name)
 		}
 	case handler.AskedByNode(ctx):
 		err = errJustMoved(name)

@@ -37,7 +37,7 @@ func (h *Handlers) MediaList(
 // ListMedia returns the images of the media library that this node can read.
 func ListMedia(m *member.Member) *apipb.MediaListResponse {
 	res := &apipb.MediaListResponse{}
-	by, unknown := m.MediaUsers()
+	by, unknown := m.Agent.MediaUsers()
 	if len(unknown) > 0 {
 		res.Notes = append(res.Notes, fmt.Sprintf("%s cannot be read on %s now, so its images are not listed, and it is unknown which images "+
 			"its VMs use", strings.Join(unknown, ", "), m.Server.Opt.Name))
@@ -47,7 +47,7 @@ func ListMedia(m *member.Member) *apipb.MediaListResponse {
 			res.Notes = append(res.Notes, err.Error())
 		}
 	}
-	for _, p := range m.MediaPlaces() {
+	for _, p := range m.Agent.MediaPlaces() {
 		m.Clean(p)
 		list, err := p.List()
 		if err != nil {
@@ -68,7 +68,7 @@ func (h *Handlers) MediaRemove(
 	if err != nil {
 		return nil, err
 	}
-	place, one, err := m.MediumNamed(r.Msg.Name, r.Msg.Volume)
+	place, one, err := m.Agent.MediumNamed(r.Msg.Name, r.Msg.Volume)
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ func (h *Handlers) VmMedium(
 		return nil, err
 	}
 	name, root := r.Msg.Name, agent.ByRoot(ctx, r.Msg.ByRoot)
-	if err := m.Claims.Refusal(ctx, pb.Operation_OPERATION_SETTINGS_CHANGE, name); err != nil {
+	if err := m.Agent.Claims.Refusal(ctx, pb.Operation_OPERATION_SETTINGS_CHANGE, name); err != nil {
 		return nil, err
 	}
 	m.DB.View(func(s *pb.State) { err = mediumMayChange(s, name) })
@@ -41,7 +41,7 @@ func (h *Handlers) VmMedium(
 	}
 	iso := ""
 	if r.Msg.Iso != "" {
-		iso, err = m.MediumFor(r.Msg.Iso, root)
+		iso, err = m.Agent.MediumFor(r.Msg.Iso, root)
 		code := connect.CodeOf(err)
 		if err != nil && (code == connect.CodeUnknown || code == connect.CodeNotFound && filepath.IsAbs(r.Msg.Iso)) {
 			err = rpcerr.Refused(catalog.ISOUnusable.Err(r.Msg.Iso, m.Server.Opt.Name, name, err))

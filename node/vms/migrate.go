@@ -22,7 +22,7 @@ func (h *Handlers) LiveMigrate(
 	if err := m.Barrier(ctx); err != nil {
 		return err
 	}
-	if m.IsRole(r.Msg.Vm) {
+	if m.Agent.IsRole(r.Msg.Vm) {
 		return rpcerr.Refused(catalog.MigrationOfGroup.Err(r.Msg.Vm))
 	}
 	to, from, err := m.MoveTarget(r.Msg.Vm, r.Msg.To)

@@ -187,7 +187,7 @@ func (h *Handlers) Migrations(
 	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&apipb.MigrationsResponse{Moves: m.Moves.List(r.Msg.Id)}), nil
+	return connect.NewResponse(&apipb.MigrationsResponse{Moves: m.Agent.Moves.List(r.Msg.Id)}), nil
 }
 
 // StorageProgress implements the service.
@@ -198,6 +198,6 @@ func (h *Handlers) StorageProgress(
 	if err != nil {
 		return nil, err
 	}
-	done, total := m.Storage.Progress(r.Msg.Name, r.Msg.Move)
+	done, total := m.Agent.Storage.Progress(r.Msg.Name, r.Msg.Move)
 	return connect.NewResponse(&apipb.StorageProgressResponse{Copied: done, Total: total}), nil
 }

@@ -55,7 +55,7 @@ func (h *Handlers) CheckMove(
 	if err != nil {
 		return nil, err
 	}
-	mc := m.Machine(r.Msg.Vm)
+	mc := m.Agent.Machine(r.Msg.Vm)
 	if mc == nil {
 		return nil, rpcerr.Refused(catalog.NotRunningOnNode.Err(r.Msg.Vm, m.Server.Opt.Name))
 	}

@@ -30,7 +30,7 @@ func (h *Handlers) QuickMigrate(
 	if err != nil {
 		return err
 	}
-	q := m.NewQuick(r.Msg.Vm, res.Number, from, to)
+	q := m.Agent.NewQuick(r.Msg.Vm, res.Number, from, to)
 	tick := time.NewTicker(agent.ProgressInterval)
 	defer tick.Stop()
 	for {

@@ -37,7 +37,7 @@ func (h *Handlers) VmRename(
 		return nil, rpcerr.Invalid(catalog.AlreadyNamed.Err(name))
 	}
 	// Check before the claim too, because the claim interrupts a backup.
-	if err := m.Claims.Refusal(ctx, pb.Operation_OPERATION_RENAME, name); err != nil {
+	if err := m.Agent.Claims.Refusal(ctx, pb.Operation_OPERATION_RENAME, name); err != nil {
 		return nil, err
 	}
 	_, done, err := h.checkRename(ctx, m, name, next)
@@ -49,7 +49,7 @@ func (h *Handlers) VmRename(
 		Operation: pb.Operation_OPERATION_RENAME, Machine: name, NewName: next, Detail: detail.String(),
 		CodedDetail: messagepb.Of(detail),
 	}
-	if done && !m.Known(name) { // only the settings file remains to be updated, and the VM may already be running
+	if done && !m.Agent.Known(name) { // only the settings file remains to be updated, and the VM may already be running
 		detail := catalog.TaskForNewName.With()
 		task = &pb.TaskBegin{
 			Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: next, Detail: detail.String(),
@@ -65,12 +65,12 @@ func (h *Handlers) renameVM(
 	name, next := r.Msg.Name, r.Msg.NewName
 	volume, done, err := h.checkRename(ctx, m, name, next)
 	if err == nil {
-		ctx, err = m.Claims.Commit(ctx)
+		ctx, err = m.Agent.Claims.Commit(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	folder, to := m.Folder(volume, name), m.Folder(volume, next)
+	folder, to := m.Agent.Folder(volume, name), m.Agent.Folder(volume, next)
 	if !done {
 		err := vm.Rename(folder, to)
 		switch {
@@ -81,7 +81,7 @@ func (h *Handlers) renameVM(
 		}
 	}
 	since := backups.NamedSince(m, name)
-	if m.Known(name) {
+	if m.Agent.Known(name) {
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupRename{GroupRename: &pb.GroupRename{Name: name, NewName: next}}})
 		if localdb.IsRefused(err) && vm.Rename(to, folder) == nil {
 			return nil, errors.Join(err, vm.EndRename(folder, next))
@@ -103,7 +103,7 @@ func (h *Handlers) checkRename(ctx context.Context, m *member.Member, name, next
 	if err := m.Barrier(ctx); err != nil {
 		return "", false, err
 	}
-	if volume, err := m.FindOnly(next, ""); err == nil && vm.IsRenamed(m.Folder(volume, next), name) {
+	if volume, err := m.FindOnly(next, ""); err == nil && vm.IsRenamed(m.Agent.Folder(volume, next), name) {
 		return volume, true, nil
 	}
 	m.DB.View(func(s *pb.State) {
@@ -118,7 +118,7 @@ func (h *Handlers) checkRename(ctx context.Context, m *member.Member, name, next
 		return "", false, err
 	}
 	m.DB.View(func(s *pb.State) { err = cmp.Or(cluster.KeepsName(s, name), cluster.KeepsName(s, next)) })
-	if path, user := m.UsedByOthers(name, m.Folder(volume, name)); err == nil && path != "" {
+	if path, user := m.UsedByOthers(name, m.Agent.Folder(volume, name)); err == nil && path != "" {
 		err = catalog.RenameChangesUsedPath.Err(user, path)
 	}
 	if err != nil {

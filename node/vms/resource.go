@@ -50,7 +50,7 @@ func (h *Handlers) GroupMove(
 	if err != nil {
 		return nil, err
 	}
-	if !m.IsRole(r.Msg.Name) {
+	if !m.Agent.IsRole(r.Msg.Name) {
 		return nil, rpcerr.Refused(catalog.GroupMoveOfVM.Err(r.Msg.Name))
 	}
 	if _, err := m.Propose(ctx, &pb.Command{

@@ -22,7 +22,7 @@ func (h *Handlers) VmSave(ctx context.Context, r *connect.Request[apipb.VmSaveRe
 		return nil, err
 	}
 	if r.Msg.Wait {
-		err = m.Until(ctx, m.StateTime(r.Msg.Name), r.Msg.Name+" is saved", func(s *pb.State) (bool, error) {
+		err = m.Until(ctx, m.Agent.StateTime(r.Msg.Name), r.Msg.Name+" is saved", func(s *pb.State) (bool, error) {
 			return saveFinished(s, r.Msg.Name, res.Number)
 		})
 		if err != nil {

@@ -41,7 +41,7 @@ func showDevices(ctx context.Context, m *member.Member, name string, res *apipb.
 			Mac: n.MAC, Network: n.Name, Model: cmp.Or(n.Model, vm.VirtIO), Vlan: uint32(n.VLAN), Disconnected: n.Disconnected,
 		})
 	}
-	mc := m.Machine(name)
+	mc := m.Agent.Machine(name)
 	if mc == nil || mc.Gone() {
 		return
 	}

@@ -30,8 +30,8 @@ func (h *Handlers) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRe
 	may := time.Duration(0)
 	asks := false
 	res := &apipb.VmStopResponse{}
-	if !m.IsRole(q.Name) {
-		by := m.StopTime(ctx, q.Name)
+	if !m.Agent.IsRole(q.Name) {
+		by := m.Agent.StopTime(ctx, q.Name)
 		may = max(by, time.Duration(q.TimeoutMs)*time.Millisecond)
 		if q.NeverCut {
 			may = cluster.NeverCut
@@ -90,7 +90,7 @@ func checkNeverCut(m *member.Member, q *apipb.VmStopRequest) (err error) {
 		return nil
 	case q.Hard:
 		return rpcerr.Invalid(catalog.HardAndNeverCut.Err(q.Name))
-	case m.IsRole(q.Name):
+	case m.Agent.IsRole(q.Name):
 		return rpcerr.Refused(catalog.StopOfGroup.Err(q.Name))
 	}
 	m.DB.View(func(s *pb.State) { err = cluster.Has(s, cluster.SizeFormat) })

@@ -16,7 +16,7 @@ func (h *Handlers) MigrationFacts(
 	if err != nil {
 		return nil, err
 	}
-	f, err := m.MigrationFacts(ctx, r.Msg)
+	f, err := m.Agent.MigrationFacts(ctx, r.Msg)
 	if err != nil {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ func (h *Handlers) VmTemplate(
 	if r.Msg.Undo {
 		task.Detail, task.CodedDetail = messagepb.Split(catalog.TaskFromTemplate.With())
 	}
-	if err := m.Claims.Refusal(ctx, task.Operation, task.Machine); err != nil {
+	if err := m.Agent.Claims.Refusal(ctx, task.Operation, task.Machine); err != nil {
 		return nil, err
 	}
 	if _, err := h.templateFolder(ctx, m, r.Msg.Name); err != nil { // before the claim interrupts a backup
@@ -54,7 +54,7 @@ func (h *Handlers) templateFolder(ctx context.Context, m *member.Member, name st
 	if err != nil {
 		return "", connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	return m.Folder(volume, name), nil
+	return m.Agent.Folder(volume, name), nil
 }
 
 func (h *Handlers) setTemplate(
@@ -62,7 +62,7 @@ func (h *Handlers) setTemplate(
 ) (*apipb.VmTemplateResponse, error) {
 	folder, err := h.templateFolder(ctx, m, r.Msg.Name)
 	if err == nil {
-		ctx, err = m.Claims.Commit(ctx)
+		ctx, err = m.Agent.Claims.Commit(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func (h *Handlers) setTemplate(
 	if err := vm.SetTemplate(folder, !r.Msg.Undo); err != nil { // done first, so that the VM can no longer start
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	if m.Known(r.Msg.Name) {
+	if m.Agent.Known(r.Msg.Name) {
 		err := provisioner.RemoveGroup(ctx, m, r.Msg.Name, false)
 		if localdb.IsRefused(err) && !r.Msg.Undo {
 			err = errors.Join(err, vm.SetTemplate(folder, false))

@@ -24,7 +24,7 @@ func (h *Handlers) TrashList(
 ) (*connect.Response[apipb.TrashListResponse], error) {
 	return h.member.Respond(func(m *member.Member) (*apipb.TrashListResponse, error) {
 		all, unreadable, err := m.ListTrash(ctx, r.Msg.Volume)
-		keep := m.TrashKeep()
+		keep := m.Agent.TrashKeep()
 		out := &apipb.TrashListResponse{KeepMs: keep.Milliseconds(), Unreadable: message.Strings(unreadable)}
 		for _, t := range all {
 			out.Entries = append(out.Entries, t.Info(keep))
@@ -54,12 +54,12 @@ func (h *Handlers) TrashEmpty(
 		}
 		out := &apipb.TrashEmptyResponse{}
 		for _, t := range all {
-			switch err := m.Bin(t.Volume).Delete(t.ID); {
+			switch err := m.Agent.Bin(t.Volume).Delete(t.ID); {
 			case errors.Is(err, trash.ErrNoEntry):
 			case err != nil:
 				unreadable = append(unreadable, catalog.WithCause.With(t.ID, message.OfError(err)))
 			default:
-				out.Deleted = append(out.Deleted, t.Info(m.TrashKeep()))
+				out.Deleted = append(out.Deleted, t.Info(m.Agent.TrashKeep()))
 				m.NoteAs(ctx, t.Volume, catalog.TrashEmptied.With(t.Entry, t.Volume, t.ID))
 			}
 		}
@@ -82,9 +82,9 @@ func (h *Handlers) TrashSet(
 		if err := m.Barrier(ctx); err != nil {
 			return nil, err
 		}
-		if keep >= 0 && keep < m.TrashKeep().Milliseconds() && access.CallerOf(ctx).Role != access.Root {
+		if keep >= 0 && keep < m.Agent.TrashKeep().Milliseconds() && access.CallerOf(ctx).Role != access.Root {
 			return nil,
-				connect.NewError(connect.CodePermissionDenied, catalog.ShortRetentionNeedsRoot.Err(cluster.TrashKeepText(m.TrashKeep())))
+				connect.NewError(connect.CodePermissionDenied, catalog.ShortRetentionNeedsRoot.Err(cluster.TrashKeepText(m.Agent.TrashKeep())))
 		}
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_TrashSet{TrashSet: &pb.TrashSet{KeepMs: keep}}})
 		return &apipb.TrashSetResponse{KeepMs: keep}, err

@@ -58,7 +58,7 @@ func (h *Handlers) TrashRestore(
 		if err != nil {
 			return nil, err
 		}
-		t := trashRestore{h, m, r.Msg, entry, &apipb.TrashRestoreResponse{Entry: entry.Info(m.TrashKeep())}, access.CallerOf(ctx)}
+		t := trashRestore{h, m, r.Msg, entry, &apipb.TrashRestoreResponse{Entry: entry.Info(m.Agent.TrashKeep())}, access.CallerOf(ctx)}
 		if t.user.For != "" {
 			if t.user, err = users.RightsByName(m, t.user.For); err != nil {
 				return nil, err
@@ -79,7 +79,7 @@ func (h *Handlers) TrashRestore(
 		default:
 			err = t.reverted(ctx)
 		}
-		if errors.Is(err, fs.ErrNotExist) && !m.Bin(entry.Volume).Has(entry.ID) {
+		if errors.Is(err, fs.ErrNotExist) && !m.Agent.Bin(entry.Volume).Has(entry.ID) {
 			err = member.NoTrashEntry(entry.ID, nil)
 		}
 		if err == nil && !r.Msg.Check {
@@ -89,7 +89,7 @@ func (h *Handlers) TrashRestore(
 	})
 }
 
-func (t trashRestore) content() string { return t.m.Bin(t.entry.Volume).Content(t.entry.ID) }
+func (t trashRestore) content() string { return t.m.Agent.Bin(t.entry.Volume).Content(t.entry.ID) }
 
 // owner finds the VM that an entry belongs to, under its current name. A new VM with the old name does not
 // match, nor does a copy that belongs to other users.
@@ -101,8 +101,8 @@ func (t trashRestore) owner() (place vm.Place, found bool) {
 		return t.entry.UUID != "" && strings.EqualFold(p.UUID, t.entry.UUID) || t.entry.UUID == "" && p.Name == t.entry.Machine
 	}
 	// A copy that is not highly available may have the same UUID.
-	for _, p := range slices.Concat(slices.Collect(maps.Values(t.m.Machines())), t.m.PlacesOnVolumes()) {
-		if same(p) && (!found || !t.m.Known(place.Name) && p.Name == t.entry.Machine) {
+	for _, p := range slices.Concat(slices.Collect(maps.Values(t.m.Agent.Machines())), t.m.Agent.PlacesOnVolumes()) {
+		if same(p) && (!found || !t.m.Agent.Known(place.Name) && p.Name == t.entry.Machine) {
 			place, found = p, true
 		}
 	}
@@ -136,13 +136,13 @@ func (t trashRestore) disk(ctx context.Context) (*apipb.TrashRestoreResponse, er
 		return nil, t.errNoOwner()
 	}
 	// A disk whose size cannot be read is refused later, when it is added.
-	size, _ := t.m.Host.SizeOf(filepath.Dir(t.content()), vm.Disk{Path: filepath.Base(t.content()), Format: t.entry.Disk.Format})
+	size, _ := t.m.Agent.Host.SizeOf(filepath.Dir(t.content()), vm.Disk{Path: filepath.Base(t.content()), Format: t.entry.Disk.Format})
 	if err := quota.Admit(ctx, quota.Demand{Machine: place.Name, AddedDisk: size}); err != nil {
 		return nil, err
 	}
 	t.out.Name = place.Name
 	if t.req.Check {
-		return nil, t.m.Claims.Refusal(ctx, pb.Operation_OPERATION_DISK_CHANGE, place.Name)
+		return nil, t.m.Agent.Claims.Refusal(ctx, pb.Operation_OPERATION_DISK_CHANGE, place.Name)
 	}
 	at, err := locate(ctx, t.m, place.Name)
 	if err != nil {
@@ -156,7 +156,7 @@ func (t trashRestore) disk(ctx context.Context) (*apipb.TrashRestoreResponse, er
 		}
 		return res.Msg, nil
 	}
-	return nil, t.m.Claims.Run(ctx, t.task(pb.Operation_OPERATION_DISK_CHANGE), func(ctx context.Context) error {
+	return nil, t.m.Agent.Claims.Run(ctx, t.task(pb.Operation_OPERATION_DISK_CHANGE), func(ctx context.Context) error {
 		now, found := t.owner() // the claim may have waited
 		at, err := locate(ctx, t.m, place.Name)
 		if at.there != nil {
@@ -177,7 +177,7 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 		dir = place.DirectoryOn(t.entry.Volume)
 	}
 	file := freeDiskName(place, dir, t.entry.Disk.Path)
-	to, bin := filepath.Join(dir, file), t.m.Bin(t.entry.Volume)
+	to, bin := filepath.Join(dir, file), t.m.Agent.Bin(t.entry.Volume)
 	if dir != place.Folder {
 		if err := vm.MakeAnnex(to); err != nil {
 			return err
@@ -203,7 +203,7 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 	add.NoBackup = t.entry.Disk.NoBackup
 	add.LogicalSectorSize = int32(t.entry.Disk.LogicalSectorSize)
 	add.PhysicalSectorSize = int32(t.entry.Disk.PhysicalSectorSize)
-	if ctx, err = t.m.Claims.Commit(ctx); err != nil {
+	if ctx, err = t.m.Agent.Claims.Commit(ctx); err != nil {
 		return errors.Join(err, putBack())
 	}
 	res, err := t.h.changeVM(ctx, t.m, &apipb.VmChangeRequest{Name: place.Name, Change: &apipb.VmChangeRequest_AddDisk{AddDisk: add}})
@@ -227,7 +227,7 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 
 // removeCopy removes the copy of a disk, unless its entry was deleted while it was being copied.
 func (t trashRestore) removeCopy(path string) error {
-	if !t.m.Bin(t.entry.Volume).Has(t.entry.ID) {
+	if !t.m.Agent.Bin(t.entry.Volume).Has(t.entry.ID) {
 		return catalog.TrashEntryRemovedMeanwhile.Err(path)
 	}
 	return os.Remove(path)

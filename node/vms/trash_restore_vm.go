@@ -37,7 +37,7 @@ func (t trashRestore) machine(ctx context.Context) error {
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	t.out.Name = t.m.MachineNamed(ctx, names.Among(slices.Collect(maps.Keys(t.m.DB.Clone().Groups)), 0, name))
-	if err := t.m.Claims.Refusal(ctx, pb.Operation_OPERATION_RESTORE, t.out.Name); err != nil {
+	if err := t.m.Agent.Claims.Refusal(ctx, pb.Operation_OPERATION_RESTORE, t.out.Name); err != nil {
 		return err
 	}
 	node := &provisioner.Node{Member: t.m, Place: t.req.Place}
@@ -53,7 +53,7 @@ func (t trashRestore) machine(ctx context.Context) error {
 	if err := quota.Admit(ctx, demand); err != nil || t.req.Check {
 		return err
 	}
-	joins := request.HighlyAvailable && !t.m.Known(t.out.Name)
+	joins := request.HighlyAvailable && !t.m.Agent.Known(t.out.Name)
 	result, err := provision.Run(ctx, node, request, source)
 	if err != nil {
 		return err
@@ -68,14 +68,14 @@ func (t trashRestore) machine(ctx context.Context) error {
 // request returns the wish for the VM. What a restore has replaced takes the place of its successor without --replace.
 func (t trashRestore) request() provision.Request {
 	name, volume := t.out.Name, t.entry.Volume
-	present, _ := vm.Load(t.m.Folder(volume, name))
+	present, _ := vm.Load(t.m.Agent.Folder(volume, name))
 	same := present.UUID != "" && strings.EqualFold(present.UUID, t.entry.UUID)
 	r := provision.Request{
 		Task: t.task(pb.Operation_OPERATION_RESTORE), Name: name, Volume: volume, HighlyAvailable: t.entry.Group != nil,
 		Replace: t.req.Replace || same && t.entry.Kind == trash.Replaced && t.req.NewName == "",
 		IfTaken: catalog.AsOrReplaceAdvice.With(),
 	}
-	_, absent := os.Lstat(t.m.Folder(volume, name))
+	_, absent := os.Lstat(t.m.Agent.Folder(volume, name))
 	elsewhere, _ := t.m.Find(name, "")
 	overlays, _ := vm.OverlaysIn(t.content())
 	t.m.DB.View(func(s *pb.State) {
@@ -166,7 +166,7 @@ func (r *revival) Build(ctx context.Context, to provision.Target, commit func() 
 	case err != nil:
 		return err
 	}
-	if err := r.m.Bin(r.entry.Volume).Forget(r.entry.ID); err != nil {
+	if err := r.m.Agent.Bin(r.entry.Volume).Forget(r.entry.ID); err != nil {
 		r.warn(catalog.DescriptionStaysInTrash.With(), err)
 	}
 	return nil

@@ -49,7 +49,7 @@ func (t trashRestore) precedes(h member.Holder) bool {
 
 // retag writes the current tags into the settings of a VM that is still in the trash, so that it never exists with earlier ones.
 func (t trashRestore) retag(ctx context.Context, r vm.Revival) error {
-	unrenamed := vm.Revival{From: r.From, Name: r.Name, Folder: t.m.Folder(t.entry.Volume, r.Name)}
+	unrenamed := vm.Revival{From: r.From, Name: r.Name, Folder: t.m.Agent.Folder(t.entry.Volume, r.Name)}
 	settings, text, err := unrenamed.Settings()
 	if err != nil {
 		return nil //nolint:nilerr // invalid settings give nobody a role

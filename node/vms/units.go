@@ -18,9 +18,9 @@ func (h *Handlers) ProbeUnit(
 		return nil, err
 	}
 	res := &apipb.ProbeUnitResponse{}
-	if err := m.Roles.Err; err != nil {
+	if err := m.Agent.Roles.Err; err != nil {
 		res.Error = err.Error()
-	} else if err := (service.Unit{Host: m.Roles.Host, Name: r.Msg.Unit}).Validate(ctx); err != nil {
+	} else if err := (service.Unit{Host: m.Agent.Roles.Host, Name: r.Msg.Unit}).Validate(ctx); err != nil {
 		res.Error = err.Error()
 	}
 	return connect.NewResponse(res), nil

@@ -131,7 +131,7 @@ func (h *Handlers) UploadList(
 		return nil, err
 	}
 	res := &apipb.UploadListResponse{}
-	for _, place := range m.MediaPlaces() {
+	for _, place := range m.Agent.MediaPlaces() {
 		reading, cancel := context.WithTimeout(ctx, agent.SettingsRead)
 		all, _ := agent.Awaited(reading, place.Partials)
 		cancel()

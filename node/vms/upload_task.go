@@ -85,7 +85,7 @@ func (u *uploadTasks) hold(ctx context.Context, m *member.Member, up upload, t *
 	begin := &pb.TaskBegin{Operation: pb.Operation_OPERATION_UPLOAD, Detail: up.name}
 	hasRun := false
 	// The caller of the upload gets the errors that concern it from its own requests.
-	_ = m.Claims.RunAside(ctx, begin, func(task context.Context) error {
+	_ = m.Agent.Claims.RunAside(ctx, begin, func(task context.Context) error {
 		hasRun = true
 		for {
 			select {
@@ -99,7 +99,7 @@ func (u *uploadTasks) hold(ctx context.Context, m *member.Member, up upload, t *
 			case <-time.After(uploadIdle):
 				return errUploadIdle
 			case <-task.Done():
-				if m.Claims.Cancelled(task) {
+				if m.Agent.Claims.Cancelled(task) {
 					up.discard()
 				}
 				return task.Err()

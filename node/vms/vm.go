@@ -30,7 +30,7 @@ const maxConsole = 1 << 20
 func (h *Handlers) VmAdd(ctx context.Context, r *connect.Request[apipb.VmAddRequest]) (*connect.Response[apipb.VmAddResponse], error) {
 	return h.member.Respond(func(m *member.Member) (*apipb.VmAddResponse, error) {
 		name := r.Msg.Name
-		if m.Known(name) {
+		if m.Agent.Known(name) {
 			return nil, rpcerr.Refused(catalog.AlreadyHighlyAvailable.Err(name))
 		}
 		node := &provisioner.Node{Member: m, Place: r.Msg.Place, NewIdentity: r.Msg.NewIdentity}
@@ -91,13 +91,13 @@ func (h *Handlers) VmShow(ctx context.Context, r *connect.Request[apipb.VmShowRe
 		}
 		return nil, err
 	}
-	res.Folder = m.Folder(volume, r.Msg.Name)
+	res.Folder = m.Agent.Folder(volume, r.Msg.Name)
 	text, err := vm.ReadSettings(res.Folder)
 	if err != nil {
 		return nil, err
 	}
 	res.Settings = string(text)
-	res.CpuModel, res.CpuNext = m.ProcessorOf(r.Msg.Name, res.Folder)
+	res.CpuModel, res.CpuNext = m.Agent.ProcessorOf(r.Msg.Name, res.Folder)
 	showDevices(ctx, m, r.Msg.Name, res)
 	if s, err := vm.Load(res.Folder); err == nil { // the text is shown in any case
 		res.Template = s.Template
@@ -111,7 +111,7 @@ func (h *Handlers) VmShow(ctx context.Context, r *connect.Request[apipb.VmShowRe
 	if !r.Msg.Console {
 		return connect.NewResponse(res), nil
 	}
-	res.Console, err = tail(m.Host.ConsoleLogOf(res.Folder), int64(r.Msg.ConsoleBytes))
+	res.Console, err = tail(m.Agent.Host.ConsoleLogOf(res.Folder), int64(r.Msg.ConsoleBytes))
 	return connect.NewResponse(res), err
 }
 
@@ -160,7 +160,7 @@ func (h *Handlers) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, 
 	if err != nil {
 		return err
 	}
-	mc, err := m.Host.Lookup(ctx, first.Name)
+	mc, err := m.Agent.Host.Lookup(ctx, first.Name)
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (h *Handlers) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, 
 		return member.RelayConsole(ctx, s, first, func(ctx context.Context) *member.BidiClient { return there(c, ctx) })
 	}
 	// QEMU has one monitor, which the agent's handle of the VM uses.
-	if known, is := m.Machine(first.Name).(*vm.Machine); is && held(known, ctx) {
+	if known, is := m.Agent.Machine(first.Name).(*vm.Machine); is && held(known, ctx) {
 		if err := s.Send(&apipb.Chunk{Held: true}); err != nil {
 			return err
 		}

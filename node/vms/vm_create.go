@@ -36,7 +36,7 @@ func (h *Handlers) VmCreate(
 			Task: &pb.TaskBegin{Operation: pb.Operation_OPERATION_CREATE, Machine: name},
 			Name: name, Volume: volume, IfTaken: catalog.AnotherNameAdvice.With(),
 		}, source)
-		return &apipb.VmCreateResponse{Folder: m.Folder(volume, name), Volume: volume, CloudInit: source.spec.Seed != nil}, err
+		return &apipb.VmCreateResponse{Folder: m.Agent.Folder(volume, name), Volume: volume, CloudInit: source.spec.Seed != nil}, err
 	})
 }
 
@@ -82,7 +82,7 @@ func (c *creation) Plan(ctx context.Context, to provision.Target) (_ provision.P
 // Build implements provision.Source.
 func (c *creation) Build(ctx context.Context, to provision.Target, commit func() error) error {
 	root := agent.ByRoot(ctx, false)
-	end, err := c.m.InstallFrom(&c.spec, c.request, root)
+	end, err := c.m.Agent.InstallFrom(&c.spec, c.request, root)
 	if err != nil {
 		return err
 	}

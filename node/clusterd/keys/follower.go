@@ -76,7 +76,7 @@ func NewFollower(m *member.Member, leads func() bool) *Follower {
 // Run syncs until the membership ends. It first waits for the replica to be current: with stale state, a node
 // would delete a CA key that it has received since, or forget a CA that the other nodes now use.
 func (f *Follower) Run() {
-	for f.m.Ctx.Err() == nil && !f.m.Current() {
+	for f.m.Ctx.Err() == nil && !f.m.Agent.Current() {
 		select {
 		case <-f.m.Ctx.Done():
 		case <-time.After(agent.CurrentRetry):
@@ -120,7 +120,7 @@ func (f *Follower) renew() {
 		if !f.leads() {
 			continue
 		}
-		f.m.ReportJob("replacing the certificate authority before it expires", "", f.m.RenewAuthority(f.m.Ctx, time.Now()))
+		f.m.Agent.ReportJob("replacing the certificate authority before it expires", "", f.m.RenewAuthority(f.m.Ctx, time.Now()))
 	}
 }
 

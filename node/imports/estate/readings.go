@@ -94,7 +94,7 @@ func (r *reading) scan(m *member.Member, name string) error {
 	ctx, cancel := context.WithTimeout(m.Ctx, scanTimeout)
 	defer cancel()
 	r.at = time.Now()
-	mounted, err := m.SourceMounts().Open(ctx, name)
+	mounted, err := m.Agent.SourceMounts().Open(ctx, name)
 	if err != nil {
 		return err
 	}

@@ -35,13 +35,13 @@ func (h Handlers) observe(ctx context.Context, m *member.Member, name string, ca
 	if s.reading, err = h.Readings.of(ctx, m, s.source, cached); err != nil {
 		return nil, err
 	}
-	s.state = m.CloneAfterHandovers()
+	s.state = m.Agent.CloneAfterHandovers()
 	s.observeNetworks(m)
 	s.observeVolumes(ctx, m)
 	for group := range s.state.Groups {
 		s.names[strings.ToLower(group)] = true
 	}
-	for machine, place := range m.Machines() {
+	for machine, place := range m.Agent.Machines() {
 		s.identities[strings.ToLower(place.UUID)] = machine
 		for _, card := range place.Networks {
 			s.identities[strings.ToLower(card.MAC)] = machine
@@ -61,7 +61,7 @@ func hasAppeared(m *member.Member, item *pb.EstateItem) bool {
 	if item.Uuid == "" {
 		return false
 	}
-	settings, err := vm.Load(m.Folder(item.Choice.Volume, item.Choice.Name))
+	settings, err := vm.Load(m.Agent.Folder(item.Choice.Volume, item.Choice.Name))
 	return err == nil && settings.UUID == item.Uuid
 }
 
@@ -95,8 +95,8 @@ func (s *situation) observeVolumes(ctx context.Context, m *member.Member) {
 			continue
 		}
 		all.Go(func() {
-			free, spaceErr := agent.Awaited(ctx, m.Bin(name).Available)
-			entries, listErr := agent.Awaited(ctx, func() ([]os.DirEntry, error) { return os.ReadDir(m.Folder(name, "")) })
+			free, spaceErr := agent.Awaited(ctx, m.Agent.Bin(name).Available)
+			entries, listErr := agent.Awaited(ctx, func() ([]os.DirEntry, error) { return os.ReadDir(m.Agent.Folder(name, "")) })
 			if spaceErr != nil || listErr != nil {
 				return
 			}

@@ -114,7 +114,7 @@ func (h Handlers) store(ctx context.Context, m *member.Member, set *pb.EstateSou
 }
 
 func reach(ctx context.Context, m *member.Member, access *pb.EstateAccess) (fingerprint string, err error) {
-	mounted, err := m.SourceMounts().Try(ctx, access)
+	mounted, err := m.Agent.SourceMounts().Try(ctx, access)
 	if err != nil {
 		return "", rpcerr.Refused(err)
 	}

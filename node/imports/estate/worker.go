@@ -39,7 +39,7 @@ const (
 
 // Run takes each import that has no node, until the membership ends.
 func Run(m *member.Member) {
-	m.SourceMounts().Sweep()
+	m.Agent.SourceMounts().Sweep()
 	for m.Ctx.Err() == nil {
 		next := m.DB.Next()
 		source, delay := "", time.Duration(0)
@@ -58,7 +58,7 @@ func Run(m *member.Member) {
 		pause(m.Ctx, delay)
 		task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_ESTATE_IMPORT}
 		task.Detail, task.CodedDetail = messagepb.Split(catalog.TaskVMsFrom.With(source))
-		if err := m.Claims.RunAside(m.Ctx, task, (&worker{m: m}).work); err != nil {
+		if err := m.Agent.Claims.RunAside(m.Ctx, task, (&worker{m: m}).work); err != nil {
 			m.Log.Debug("this node does not continue the import of an estate", zap.Error(err))
 			pause(m.Ctx, retryPause)
 		}
@@ -136,7 +136,7 @@ func (w *worker) awaitSource(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		w.m.ReportJob("reading the source "+w.run.Source, "", err)
+		w.m.Agent.ReportJob("reading the source "+w.run.Source, "", err)
 		if err == nil || time.Since(began) > outageLimit {
 			return err
 		}
@@ -144,7 +144,7 @@ func (w *worker) awaitSource(ctx context.Context) error {
 }
 
 func (w *worker) checkSource(ctx context.Context) error {
-	mounted, err := w.m.SourceMounts().Open(ctx, w.run.Source)
+	mounted, err := w.m.Agent.SourceMounts().Open(ctx, w.run.Source)
 	if err == nil {
 		mounted.Release()
 	}
@@ -214,7 +214,7 @@ func (w *worker) staysFull(ctx context.Context, failure error, item *pb.EstateIt
 	}
 	ctx, cancel := context.WithTimeout(ctx, volumeTimeout)
 	defer cancel()
-	available, err := agent.Awaited(ctx, w.m.Bin(item.Choice.Volume).Available)
+	available, err := agent.Awaited(ctx, w.m.Agent.Bin(item.Choice.Volume).Available)
 	return err == nil && available < item.Bytes
 }
 

@@ -160,7 +160,7 @@ func (g *guest) boot(ctx context.Context, s vm.Settings, images []vm.Image, memo
 	if err != nil {
 		return err
 	}
-	host, err := m.Host.ForScratch(ctx, vm.Scratch{RunDir: space.machines(), LogDir: root, Network: &g.run.network})
+	host, err := m.Agent.Host.ForScratch(ctx, vm.Scratch{RunDir: space.machines(), LogDir: root, Network: &g.run.network})
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (g *guest) boot(ctx context.Context, s vm.Settings, images []vm.Image, memo
 	runtime.LockOSThread() // see vm.Scratch
 	defer runtime.UnlockOSThread()
 	// A start is not interrupted, because it would then continue to create files while they are being removed.
-	machine, err := host.Start(context.WithoutCancel(ctx), m.Furnished(ctx, s), folder)
+	machine, err := host.Start(context.WithoutCancel(ctx), m.Agent.Furnished(ctx, s), folder)
 	if err != nil {
 		return err
 	}

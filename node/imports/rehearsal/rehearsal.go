@@ -125,7 +125,7 @@ func (n *Node) Start(ctx context.Context, m *member.Member, request *apipb.Rehea
 		begun <- nil
 		return r.execute(ctx)
 	}
-	go func() { begun <- m.Claims.RunAside(context.WithoutCancel(ctx), taskFor(request.Vms), task) }()
+	go func() { begun <- m.Agent.Claims.RunAside(context.WithoutCancel(ctx), taskFor(request.Vms), task) }()
 	err = <-begun
 	return id, err
 }

@@ -128,7 +128,7 @@ func (r *run) execute(ctx context.Context) error {
 
 	result, err := r.snapshot(), context.Cause(ctx)
 	result.EndedMs = time.Now().UnixMilli()
-	requested := errors.Is(err, errEnded) || r.m.Claims.Cancelled(ctx)
+	requested := errors.Is(err, errEnded) || r.m.Agent.Claims.Cancelled(ctx)
 	switch {
 	case err == nil || requested && result.Finished == result.Total:
 		closeReport(result, report.Done, message.Text{})

@@ -116,7 +116,7 @@ func (w *watcher) checkRunning(ctx context.Context) error {
 }
 
 func (w *watcher) askAgent() {
-	info := w.guest.run.m.QueryGuestInfo(w.machine)
+	info := w.guest.run.m.Agent.QueryGuestInfo(w.machine)
 	if info == nil {
 		return
 	}

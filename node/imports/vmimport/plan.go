@@ -82,7 +82,7 @@ func planImport(ctx context.Context, m *member.Member, files *importer, r *apipb
 		return s, nil, err
 	}
 	describeImport(res, was, s, r)
-	res.Folder = m.Folder(res.Volume, s.Name)
+	res.Folder = m.Agent.Folder(res.Volume, s.Name)
 	for i, img := range images {
 		if img.File != nil {
 			if s.Disks[i].Size, err = img.Measure(ctx); err != nil {

@@ -125,7 +125,7 @@ func (s *source) describeFill(ctx context.Context) (need int64, err error) {
 		s.fill.Names[disk] = disk
 		need += stored
 	}
-	if err := fill.CheckImport(ctx, s.m.SourceMounts(), from); err != nil && from.Remote != "" {
+	if err := fill.CheckImport(ctx, s.m.Agent.SourceMounts(), from); err != nil && from.Remote != "" {
 		return 0, rpcerr.Refused(catalog.SSHKeyNeeded.Err(s.m.ID.NodeName, err))
 	} else if err != nil {
 		return 0, rpcerr.Refused(catalog.CannotRunFromFiles.Err(err))

@@ -75,7 +75,7 @@ func newImporter(ctx context.Context, m *member.Member, r *apipb.VmImportRequest
 	if r.Source == "" {
 		return &importer{agent: m.Agent, root: agent.ByRoot(ctx, false), acceptRunning: r.DiscardState}, nil
 	}
-	mounted, err := m.SourceMounts().Open(ctx, r.Source)
+	mounted, err := m.Agent.SourceMounts().Open(ctx, r.Source)
 	if err != nil {
 		return nil, err
 	}

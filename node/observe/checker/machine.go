@@ -38,7 +38,7 @@ func (c *checker) changedMachines(s *pb.State) map[string]*pb.MachineCheck {
 		if g.Type != cluster.TypeVM || g.Owner != c.m.ID.NodeID || changing[name] || !c.reachesVolumes(s, g) {
 			continue
 		}
-		folder := c.m.Folder(g.Volume, g.Folder)
+		folder := c.m.Agent.Folder(g.Volume, g.Folder)
 		got, known := latest(c.probes, check[*pb.MachineCheck]{
 			// A change of the desired state has the files checked at once.
 			key: fmt.Sprintf("vm %q %d %v", folder, g.Epoch, g.Desire), lane: "volume " + g.Volume, every: localEvery,

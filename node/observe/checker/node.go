@@ -109,7 +109,7 @@ func (c *checker) hasCPUModel(model string) (has, known bool) {
 }
 
 func (c *checker) knowsCPUModel(ctx context.Context, model string) (bool, error) {
-	facts, err := c.m.MigrationFacts(ctx, &apipb.MigrationFactsRequest{CpuModel: model})
+	facts, err := c.m.Agent.MigrationFacts(ctx, &apipb.MigrationFactsRequest{CpuModel: model})
 	return facts.GetCpu() == nil || facts.Cpu.Known, err
 }
 

@@ -82,7 +82,7 @@ type standby struct {
 
 // check goes through what a failover to the newest restore point needs: its settings, the space for its disks, and a node.
 func (r standby) check(ctx context.Context) error {
-	st := store.New(store.Options{Dir: filepath.Join(r.c.m.Folder(r.volume, agent.ReplicasFolder), r.peer)})
+	st := store.New(store.Options{Dir: filepath.Join(r.c.m.Agent.Folder(r.volume, agent.ReplicasFolder), r.peer)})
 	points, err := st.List(ctx, r.machine)
 	if len(points) == 0 && err == nil {
 		return catalog.ReplicaWithoutPoints.Err()
@@ -94,7 +94,7 @@ func (r standby) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	folder := r.c.m.Folder(r.volume, r.machine)
+	folder := r.c.m.Agent.Folder(r.volume, r.machine)
 	settings, err := vm.FromPoint{Folder: folder, Files: files}.Original()
 	if err != nil {
 		return err

@@ -229,7 +229,7 @@ func failoverDuration(r *pb.FailoverRecord) time.Duration {
 func status(m *member.Member) (*keeperpb.StatusResponse, error) {
 	ctx, cancel := context.WithTimeout(m.Ctx, scrapeTimeout)
 	defer cancel()
-	res, err := m.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
+	res, err := m.Agent.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
 	if err != nil {
 		return nil, err
 	}

@@ -39,7 +39,7 @@ func (s *sample) machines(m *member.Member) {
 	})
 	running := map[string]vmcounters.Machine{}
 	for _, name := range names {
-		if mc, counted := m.Machine(name).(vmcounters.Machine); counted {
+		if mc, counted := m.Agent.Machine(name).(vmcounters.Machine); counted {
 			running[name] = mc
 		}
 	}

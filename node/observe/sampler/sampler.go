@@ -106,7 +106,7 @@ func (s *sampler) poll(minuteEnds bool) {
 	own := s.ownVMs()
 	due := map[string]vmcounters.Machine{}
 	for name, vm := range own {
-		mc, counted := s.m.Machine(name).(machine)
+		mc, counted := s.m.Agent.Machine(name).(machine)
 		if !counted || mc.Gone() {
 			continue
 		}

@@ -40,7 +40,7 @@ func readVolumes(m *member.Member) volumeCounters {
 	ctx, cancel := context.WithTimeout(m.Ctx, readTimeout)
 	defer cancel()
 	c := volumeCounters{time.Now(), map[string]*keeperpb.VolumeStatus{}}
-	if res, err := m.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{})); err == nil {
+	if res, err := m.Agent.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{})); err == nil {
 		for _, v := range res.Msg.Volumes {
 			c.status[v.Name] = v
 		}

@@ -23,14 +23,14 @@ func (n *Node) AddExisting(ctx context.Context, r provision.Request, volume stri
 
 // Add implements provision.Node.
 func (n *Node) Add(ctx context.Context, name, volume string, checkpoints *pb.Checkpoints) error {
-	settings, err := n.checkAddable(ctx, name, n.Folder(volume, name))
+	settings, err := n.checkAddable(ctx, name, n.Agent.Folder(volume, name))
 	if err != nil {
 		return err
 	}
 	quota.Joins(ctx, name)
 	add := &pb.GroupAdd{Uuid: UUIDForEvents(n.Member, settings), Checkpoints: checkpoints, Group: &pb.Group{
 		Name: name, Type: cluster.TypeVM, Volume: volume, Folder: name, MemoryMib: uint64(settings.MemoryMiB),
-		Cpus: uint32(settings.CPUs), Cards: agent.CardsOf(settings), DiskVolumes: n.DiskVolumes(settings),
+		Cpus: uint32(settings.CPUs), Cards: agent.CardsOf(settings), DiskVolumes: n.Agent.DiskVolumes(settings),
 	}}
 	if add.Group.Owner, err = n.OwnerFor(add.Group, n.Place); err != nil {
 		return err
@@ -38,7 +38,7 @@ func (n *Node) Add(ctx context.Context, name, volume string, checkpoints *pb.Che
 	if _, err := n.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: add}}); err != nil {
 		return err
 	}
-	n.PublishTags(ctx, name)
+	n.Agent.PublishTags(ctx, name)
 	return nil
 }
 
@@ -47,7 +47,7 @@ func (n *Node) checkAddable(ctx context.Context, name, folder string) (settings 
 	if _, err := n.WishOf(n.Place); err != nil { // before the settings are changed
 		return settings, err
 	}
-	if process, err := n.Host.Lookup(ctx, name); err != nil {
+	if process, err := n.Agent.Host.Lookup(ctx, name); err != nil {
 		return settings, err
 	} else if process != nil {
 		return settings, rpcerr.Refused(catalog.AddOfRunningVM.Err(name))
@@ -57,7 +57,7 @@ func (n *Node) checkAddable(ctx context.Context, name, folder string) (settings 
 			return settings, err
 		}
 	}
-	if settings, err = n.Identified(name, folder, n.NewIdentity); err != nil {
+	if settings, err = n.Agent.Identified(name, folder, n.NewIdentity); err != nil {
 		return settings, err
 	}
 	if err := n.CheckReserved(ctx, name, settings.UUID); err != nil {
@@ -66,7 +66,7 @@ func (n *Node) checkAddable(ctx context.Context, name, folder string) (settings 
 	if err := settings.Startable(); err != nil {
 		return settings, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	return settings, n.FilesAllowed(vm.Place{Settings: settings, Folder: folder})
+	return settings, n.Agent.FilesAllowed(vm.Place{Settings: settings, Folder: folder})
 }
 
 // UUIDForEvents returns the UUID of a VM, if the format of the database has it in events.

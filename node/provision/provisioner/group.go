@@ -37,7 +37,7 @@ func lastSettings(ctx context.Context, m *member.Member, name string) vm.Setting
 	folder := ""
 	m.DB.View(func(s *pb.State) {
 		if g := s.Groups[name]; g.GetType() == cluster.TypeVM {
-			folder = m.Folder(g.Volume, g.Folder)
+			folder = m.Agent.Folder(g.Volume, g.Folder)
 		}
 	})
 	if folder == "" {

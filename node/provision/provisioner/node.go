@@ -37,20 +37,23 @@ type Node struct {
 
 var _ provision.Node = (*Node)(nil)
 
+// Folder implements provision.Node.
+func (n *Node) Folder(volume, name string) string { return n.Agent.Folder(volume, name) }
+
 // View implements provision.Node.
 func (n *Node) View(read func(*pb.State)) { n.DB.View(read) }
 
 // Claim implements provision.Node.
 func (n *Node) Claim(ctx context.Context, task *pb.TaskBegin, do func(context.Context) error) error {
-	return n.Claims.Run(ctx, task, do)
+	return n.Agent.Claims.Run(ctx, task, do)
 }
 
 // Commit implements provision.Node.
 func (n *Node) Commit(ctx context.Context) error {
-	if _, err := n.Claims.Commit(ctx); err != nil {
+	if _, err := n.Agent.Claims.Commit(ctx); err != nil {
 		return err
 	}
-	if claim.ID(ctx) == 0 && n.Claims.Cluster != nil { // nothing was proposed, so the replica may be stale
+	if claim.ID(ctx) == 0 && n.Agent.Claims.Cluster != nil { // nothing was proposed, so the replica may be stale
 		return n.Barrier(ctx)
 	}
 	return nil
@@ -58,7 +61,7 @@ func (n *Node) Commit(ctx context.Context) error {
 
 // Adopt implements provision.Node.
 func (n *Node) Adopt(ctx context.Context, name string) error {
-	_, err := n.Member.Checkpoints.Adopt(ctx, name, n.HomeOf(name))
+	_, err := n.Member.Agent.Checkpoints.Adopt(ctx, name, n.Agent.HomeOf(name))
 	return err
 }
 
@@ -97,7 +100,7 @@ func (n *Node) Started() bool { return n.Overcommit == "" || !n.Place.GetIfFits(
 
 // VolumeFor returns the named volume, or the only one if the name is empty. This node must have direct access to it.
 func VolumeFor(m *member.Member, named string) (volume string, err error) {
-	m.ViewAfterHandovers(func(s *pb.State) {
+	m.Agent.ViewAfterHandovers(func(s *pb.State) {
 		if volume, err = member.VolumeFor(s, named); err == nil {
 			err = agent.NotDirect(volume, s.Volumes[volume].Status[m.ID.NodeID].GetState())
 		}

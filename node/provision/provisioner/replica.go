@@ -59,7 +59,7 @@ func (n *Node) CheckReserved(ctx context.Context, name, uuid string) error {
 // ReplicaStore returns the store with a peer's restore points, and creates it if necessary.
 func ReplicaStore(ctx context.Context, m *member.Member, p *pb.Peer) (*store.Store, error) {
 	var err error
-	m.ViewAfterHandovers(func(s *pb.State) {
+	m.Agent.ViewAfterHandovers(func(s *pb.State) {
 		if v := s.Volumes[p.Volume]; v == nil {
 			err = catalog.ReplicaVolumeGone.Err(p.Volume, p.Name, s.Cluster.Name)
 		} else if state := v.Status[m.ID.NodeID].GetState(); state != "redirected" {
@@ -69,7 +69,7 @@ func ReplicaStore(ctx context.Context, m *member.Member, p *pb.Peer) (*store.Sto
 	if err != nil {
 		return nil, err
 	}
-	dir := m.Folder(p.Volume, agent.ReplicasFolder)
+	dir := m.Agent.Folder(p.Volume, agent.ReplicasFolder)
 	for _, folder := range []string{dir, filepath.Join(dir, p.Name)} { // not MkdirAll: the volume must be mounted
 		if err := os.Mkdir(folder, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
 			return nil, err

@@ -28,7 +28,7 @@ func Start(ctx context.Context, m *member.Member, r *apipb.VmStartRequest) (*api
 	staysOff := r.Check || plan.Overcommit != "" && r.Place.GetIfFits()
 	if r.Wait && !staysOff {
 		limit := StartTimeout
-		resumeLimit := m.StateTime(r.Name)
+		resumeLimit := m.Agent.StateTime(r.Name)
 		m.DB.View(func(s *pb.State) {
 			switch g := s.Groups[r.Name]; {
 			case g.GetSaved() != nil:
@@ -93,7 +93,7 @@ func Unlock(ctx context.Context, m *member.Member, name, key string) error {
 	case owner == 0:
 		return rpcerr.Refused(catalog.KeyNotNeeded.Err(name))
 	case owner == m.ID.NodeID:
-		return m.SetFillKey(name, key)
+		return m.Agent.SetFillKey(name, key)
 	case access.CallerOf(ctx).Role == access.Node:
 		return rpcerr.Refused(catalog.VMJustMoved.Err(name))
 	}

@@ -32,7 +32,7 @@ const originTimeout = 10 * time.Second
 // Entries implements provision.Node.
 func (n *Node) Entries(ctx context.Context, name, volume string) []provision.Entry {
 	var others []string
-	n.ViewAfterHandovers(func(s *pb.State) {
+	n.Agent.ViewAfterHandovers(func(s *pb.State) {
 		for _, other := range slices.Sorted(maps.Keys(s.Volumes)) {
 			if state := s.Volumes[other].Status[n.ID.NodeID].GetState(); other != volume && (state == "direct" || state == "redirected") {
 				others = append(others, other)
@@ -58,10 +58,10 @@ func (n *Node) Entries(ctx context.Context, name, volume string) []provision.Ent
 }
 
 func (n *Node) entriesOn(volume, name string) (found []provision.Entry) {
-	all, _ := os.ReadDir(n.Folder(volume, "")) // the creation of the directory reports a fault of its own volume
+	all, _ := os.ReadDir(n.Agent.Folder(volume, "")) // the creation of the directory reports a fault of its own volume
 	for _, e := range all {
 		if resources.SameLabel(e.Name(), name) {
-			_, err := os.Lstat(vm.SettingsPath(n.Folder(volume, e.Name())))
+			_, err := os.Lstat(vm.SettingsPath(n.Agent.Folder(volume, e.Name())))
 			found = append(found, provision.Entry{Volume: volume, Name: e.Name(), IsVM: err == nil})
 		}
 	}
@@ -70,7 +70,7 @@ func (n *Node) entriesOn(volume, name string) (found []provision.Entry) {
 
 // Available implements provision.Node.
 func (n *Node) Available(volume string, need int64) (int64, error) {
-	return n.Bin(volume).AvailableFor(need)
+	return n.Agent.Bin(volume).AvailableFor(need)
 }
 
 // Displace implements provision.Node.
@@ -80,14 +80,14 @@ func (n *Node) Displace(old provision.Target) (cleanUp func(context.Context) err
 	}
 	place := member.PlaceOf(old.Folder)
 	return func(ctx context.Context) error {
-		n.PublishTags(ctx, old.Name) // before the VM runs, because it may belong to other users now
+		n.Agent.PublishTags(ctx, old.Name) // before the VM runs, because it may belong to other users now
 		return n.Replaced(ctx, place)
 	}, nil
 }
 
 // Checkpoints implements provision.Node.
 func (n *Node) Checkpoints(ctx context.Context, folder string) (*pb.Checkpoints, error) {
-	return n.Member.Checkpoints.Folders.Index(ctx, folder)
+	return n.Member.Agent.Checkpoints.Folders.Index(ctx, folder)
 }
 
 // PinOrigin implements provision.Node.
@@ -131,7 +131,7 @@ func (n *Node) checkImportedFiles(ctx context.Context, from *pb.ImportSource) er
 	if from.Remote != "" || from.Node != 0 && from.Node != n.ID.NodeID {
 		return nil
 	}
-	if err := fill.CheckImport(ctx, n.SourceMounts(), from); err != nil && ctx.Err() == nil {
+	if err := fill.CheckImport(ctx, n.Agent.SourceMounts(), from); err != nil && ctx.Err() == nil {
 		return catalog.ImportedFilesGone.Err(err)
 	}
 	return nil

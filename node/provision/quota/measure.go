@@ -44,7 +44,7 @@ func measure(ctx context.Context, m *member.Member, quotas []*pb.Quota, name str
 		limited = append(limited, q.Tag)
 	}
 	inGroups := groupSizes(m)
-	for _, p := range m.PlacesOnVolumes() {
+	for _, p := range m.Agent.PlacesOnVolumes() {
 		if p.Name != name && !cluster.HasTag(p.Tags, limited) {
 			continue
 		}

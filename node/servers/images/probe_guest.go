@@ -32,7 +32,7 @@ func (s *Server) ProbeGuest(
 	if err != nil {
 		return nil, err
 	}
-	stream, err := m.Host.PassProbe(ctx, r.Msg.MachineType, r.Msg.Kvm, r.Msg.Stream)
+	stream, err := m.Agent.Host.PassProbe(ctx, r.Msg.MachineType, r.Msg.Kvm, r.Msg.Stream)
 	if err != nil {
 		return nil, rpcerr.Refused(err)
 	}
@@ -75,11 +75,11 @@ func (s *Server) MigrateProbe(ctx context.Context) error {
 // migrationClient reaches a node over the network that a migration would use.
 func migrationClient(m *member.Member, s *pb.State, from, to *pb.Node) *http.Client {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		route, _, _, err := m.FindRoute(ctx, to.Id, to.ApiPort, agent.MigrationRoutes(s, from, to))
+		route, _, _, err := m.Agent.FindRoute(ctx, to.Id, to.ApiPort, agent.MigrationRoutes(s, from, to))
 		if err != nil {
 			return nil, err
 		}
-		return m.Dial(ctx, to.Id, route.Endpoint(to.ApiPort), peer.ALPNHTTP2)
+		return m.Agent.Dial(ctx, to.Id, route.Endpoint(to.ApiPort), peer.ALPNHTTP2)
 	}
 	return &http.Client{Transport: &http.Transport{ForceAttemptHTTP2: true, DialTLSContext: dial}}
 }

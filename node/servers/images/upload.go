@@ -90,7 +90,7 @@ func (s *Server) Sweep(m *member.Member) {
 			return
 		case <-ticker.C:
 		}
-		if len(s.spool.files()) == 0 || !m.Current() {
+		if len(s.spool.files()) == 0 || !m.Agent.Current() {
 			continue
 		}
 		if err := s.spool.sweep(m.DB.Clone(), time.Now()); err != nil {

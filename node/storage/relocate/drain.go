@@ -148,7 +148,7 @@ func (d *Drain) checkSpace(ctx context.Context) error {
 		return nil
 	}
 	_, err := agent.Awaited(ctx, func() (struct{}, error) {
-		bin := d.m.Bin(d.to)
+		bin := d.m.Agent.Bin(d.to)
 		size, free, err := bin.Space()
 		if entries, _ := bin.List(); hasTrash || len(entries) > 0 {
 			d.m.DB.View(func(s *pb.State) { need += cluster.TrashReserve(s.Volumes[d.to], size) })
@@ -171,7 +171,7 @@ func (d *Drain) waitingItems() []*item {
 func (d *Drain) Run(ctx context.Context) error {
 	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_VOLUME_DRAIN}
 	task.Detail, task.CodedDetail = messagepb.Split(d.detail)
-	return d.m.Claims.RunAside(ctx, task, func(ctx context.Context) error {
+	return d.m.Agent.Claims.RunAside(ctx, task, func(ctx context.Context) error {
 		d.mu.Lock()
 		d.task = claim.ID(ctx)
 		d.mu.Unlock()

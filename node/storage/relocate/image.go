@@ -32,7 +32,7 @@ func readOnlyFiles(s vm.Settings) []string {
 
 // addImages adds the library, and the files in the root of the volume that VMs use like its images.
 func (v *survey) addImages() error {
-	library := v.m.MediaOn(v.from)
+	library := v.m.Agent.MediaOn(v.from)
 	list, err := library.List()
 	paths := map[string]bool{}
 	for _, one := range list {
@@ -69,27 +69,27 @@ func (v *survey) imageObstacle(path string) message.Text {
 // moveImage copies an image, gives the copy to each VM that has the original, and removes the original.
 func (d *Drain) moveImage(ctx context.Context, path string, pace treecopy.Pace) error {
 	rel, _ := filepath.Rel(d.root(), path) // it is below
-	copied := d.m.Folder(d.to, rel)
+	copied := d.m.Agent.Folder(d.to, rel)
 	before, err := os.Lstat(path)
 	if err != nil {
 		return err
 	}
 	if filepath.Dir(path) != d.root() {
-		if err := d.m.MediaOn(d.to).Make(); err != nil {
+		if err := d.m.Agent.MediaOn(d.to).Make(); err != nil {
 			return err
 		}
 	}
 	if err := d.copyImage(ctx, path, copied, pace); err != nil {
 		return err
 	}
-	for _, p := range d.m.PlacesOnVolumes() {
+	for _, p := range d.m.Agent.PlacesOnVolumes() {
 		if slices.Contains(readOnlyFiles(p.Settings), path) {
 			if err := giveCopy(ctx, d.m, p.Folder, &apipb.VmUseCopyRequest{Name: p.Name, Path: path, Copy: copied}); err != nil {
 				return catalog.WithCause.Err(catalog.VMName.With(p.Name), textOf(err))
 			}
 		}
 	}
-	if err := d.m.Unused(path); err != nil {
+	if err := d.m.Agent.Unused(path); err != nil {
 		return err
 	}
 	if err := d.replaceInTrash(ctx, path, copied); err != nil {
@@ -114,7 +114,7 @@ func (d *Drain) copyImage(ctx context.Context, path, copied string, pace treecop
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return vm.Stage(d.m.Folder(d.to, ""), func(dir string) error {
+	return vm.Stage(d.m.Agent.Folder(d.to, ""), func(dir string) error {
 		src, err := beneath.File(path, os.O_RDONLY, 0)
 		if err != nil {
 			return err
@@ -162,7 +162,7 @@ func giveCopy(ctx context.Context, m *member.Member, folder string, r *apipb.VmU
 func UseCopy(ctx context.Context, m *member.Member, folder string, r *apipb.VmUseCopyRequest) error {
 	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: r.Name}
 	task.Detail, task.CodedDetail = messagepb.Split(catalog.TaskForCdDrive.With())
-	return m.Claims.Run(ctx, task, func(ctx context.Context) (err error) {
+	return m.Agent.Claims.Run(ctx, task, func(ctx context.Context) (err error) {
 		owner := processOwner(m, r.Name, folder)
 		if owner != 0 && owner != m.ID.NodeID {
 			return rpcerr.Refused(catalog.VMMovedRunAgain.Err(r.Name))
@@ -170,11 +170,11 @@ func UseCopy(ctx context.Context, m *member.Member, folder string, r *apipb.VmUs
 		if err := m.UntilRevertIsWritten(ctx, r.Name, folder); err != nil {
 			return err
 		}
-		if ctx, err = m.Claims.Commit(ctx); err != nil {
+		if ctx, err = m.Agent.Claims.Commit(ctx); err != nil {
 			return err
 		}
 		// The process goes first, because a repetition finds the VM by its settings.
-		if process, is := m.Machine(r.Name).(*vm.Machine); is && owner != 0 && !process.Gone() {
+		if process, is := m.Agent.Machine(r.Name).(*vm.Machine); is && owner != 0 && !process.Gone() {
 			if err := process.UseCopy(ctx, r.Path, r.Copy); err != nil {
 				return err
 			}

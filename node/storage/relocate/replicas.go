@@ -77,7 +77,7 @@ func peerNamed(m *member.Member, name string) (p *pb.Peer) {
 }
 
 func (d *Drain) storeOn(volume string, p *pb.Peer) string {
-	return filepath.Join(d.m.Folder(volume, agent.ReplicasFolder), p.Name)
+	return filepath.Join(d.m.Agent.Folder(volume, agent.ReplicasFolder), p.Name)
 }
 
 // originOf returns the volume from which a peer's store on another volume was copied, if that move is unfinished.
@@ -123,7 +123,7 @@ func (d *Drain) clearTarget(p *pb.Peer) error {
 
 // discard removes a directory in one step, so that a crash leaves no part of it under its name.
 func (d *Drain) discard(volume, dir string) error {
-	err := vm.Stage(d.m.Folder(volume, ""), func(staged string) error { return durable.Rename(dir, filepath.Join(staged, "store")) })
+	err := vm.Stage(d.m.Agent.Folder(volume, ""), func(staged string) error { return durable.Rename(dir, filepath.Join(staged, "store")) })
 	if durable.IsFull(err) {
 		err = os.RemoveAll(dir)
 	}
@@ -172,7 +172,7 @@ func (d *Drain) beginCopy(p *pb.Peer) error {
 	if err := os.Mkdir(filepath.Dir(dir), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return vm.Stage(d.m.Folder(d.to, ""), func(staged string) error {
+	return vm.Stage(d.m.Agent.Folder(d.to, ""), func(staged string) error {
 		staged = filepath.Join(staged, "store")
 		if err := os.Mkdir(staged, 0o700); err != nil {
 			return err
@@ -180,7 +180,7 @@ func (d *Drain) beginCopy(p *pb.Peer) error {
 		if err := durable.Write(filepath.Join(staged, originFile), []byte(p.Id+"\n"+d.from), 0o600); err != nil {
 			return err
 		}
-		return errors.Join(vm.Publish(staged, dir), durable.SyncDir(d.m.Folder(d.to, "")))
+		return errors.Join(vm.Publish(staged, dir), durable.SyncDir(d.m.Agent.Folder(d.to, "")))
 	})
 }
 

@@ -50,8 +50,8 @@ func (d *Drain) surveyVolume(ctx context.Context) ([]*item, error) {
 	if err := errors.Join(d.m.Barrier(ctx), checkUsable(d.m, d.from, d.to)); err != nil {
 		return nil, err
 	}
-	v := &survey{Drain: d, s: d.m.DB.Clone(), places: d.m.PlacesOnVolumes(), explained: map[string]bool{}}
-	v.users, _ = d.m.MediaUsers() // an image stays if its users are unknown
+	v := &survey{Drain: d, s: d.m.DB.Clone(), places: d.m.Agent.PlacesOnVolumes(), explained: map[string]bool{}}
+	v.users, _ = d.m.Agent.MediaUsers() // an image stays if its users are unknown
 	v.addDirectories()
 	v.addDisks()
 	if err := errors.Join(v.addImages(), v.addTrash()); err != nil {
@@ -61,7 +61,7 @@ func (d *Drain) surveyVolume(ctx context.Context) ([]*item, error) {
 	return v.found, v.addUnexplained(d.root())
 }
 
-func (d *Drain) root() string { return d.m.Folder(d.from, "") }
+func (d *Drain) root() string { return d.m.Agent.Folder(d.from, "") }
 
 func (v *survey) add(path string, it *item) {
 	if path != "" {
@@ -90,7 +90,7 @@ func (v *survey) addDirectories() {
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.s.Groups)) {
 		g := v.s.Groups[name]
-		folder := v.m.Folder(v.from, g.Folder)
+		folder := v.m.Agent.Folder(v.from, g.Folder)
 		switch {
 		case g.Volume != v.from || v.explained[folder]:
 		case g.Type == cluster.TypeVM:
@@ -112,7 +112,7 @@ func (v *survey) directoryObstacle(p vm.Place) message.Text {
 	if running {
 		settings = settings.WithoutOwnMedia()
 	}
-	_, err := vm.NewHome(settings, p.Folder, v.m.Folder(v.to, p.Name), 0, running)
+	_, err := vm.NewHome(settings, p.Folder, v.m.Agent.Folder(v.to, p.Name), 0, running)
 	return textOf(err)
 }
 
@@ -162,7 +162,7 @@ func (d *Drain) vmMover(r VM) func(context.Context, func(int64)) error {
 			}
 			return nil
 		})
-		if err != nil && move != 0 && d.m.Claims.Cancelled(ctx) {
+		if err != nil && move != 0 && d.m.Agent.Claims.Cancelled(ctx) {
 			// It is refused if the move has switched or ended.
 			_, _ = d.m.Propose(context.WithoutCancel(ctx), cluster.StorageFailed(r.Name, move, catalog.AdministratorCancelled.With()))
 		}
@@ -198,5 +198,5 @@ func isBookkeeping(e fs.DirEntry) bool {
 // isContainer reports whether a directory in the root of the volume only holds items.
 func (v *survey) isContainer(path string) bool {
 	name := filepath.Base(path)
-	return path == v.m.MediaOn(v.from).Folder || name == agent.ReplicasFolder || strings.Contains(name, "@")
+	return path == v.m.Agent.MediaOn(v.from).Folder || name == agent.ReplicasFolder || strings.Contains(name, "@")
 }

@@ -17,7 +17,7 @@ import (
 )
 
 func (v *survey) addTrash() error {
-	bin := v.m.Bin(v.from)
+	bin := v.m.Agent.Bin(v.from)
 	entries, err := bin.List()
 	for _, e := range entries {
 		it := &item{
@@ -34,12 +34,12 @@ func (v *survey) addTrash() error {
 
 // moveEntry moves an entry to the target's trash, with its ID and its age.
 func (d *Drain) moveEntry(ctx context.Context, e trash.Entry, pace treecopy.Pace) error {
-	from, to := d.m.Bin(d.from), d.m.Bin(d.to)
+	from, to := d.m.Agent.Bin(d.from), d.m.Agent.Bin(d.to)
 	oldPath := e.Disk.Path
 	isAnnexed := d.m.VolumeOf(oldPath) == d.from
 	if isAnnexed {
 		rel, _ := filepath.Rel(d.root(), oldPath) // it is below
-		e.Disk.Path = d.m.Folder(d.to, rel)
+		e.Disk.Path = d.m.Agent.Folder(d.to, rel)
 	}
 	err := copyEntry(ctx, from, to, e, pace)
 	if !from.Has(e.ID) { // it was restored, or has expired
@@ -104,7 +104,7 @@ func (d *Drain) replaceInTrash(ctx context.Context, path, moved string) error {
 		if e.Kind != trash.Deleted && e.Kind != trash.Replaced || vm.CheckName(e.Machine) != nil {
 			continue
 		}
-		folder, name := d.m.Bin(e.Volume).Content(e.ID), filepath.Base(vm.SettingsPath(e.Machine))
+		folder, name := d.m.Agent.Bin(e.Volume).Content(e.ID), filepath.Base(vm.SettingsPath(e.Machine))
 		text, err := beneath.ReadFile(folder, name)
 		if errno, failed := errors.AsType[syscall.Errno](err); failed && errno != syscall.ENOENT { // a VM without settings names no file
 			return err

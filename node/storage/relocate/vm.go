@@ -49,9 +49,9 @@ func (r VM) Move(ctx context.Context, m *member.Member, send func(*apipb.Storage
 	if err := m.Barrier(ctx); err != nil {
 		return err
 	}
-	known := m.Known(r.Name)
+	known := m.Agent.Known(r.Name)
 	if !known {
-		if err := m.Claims.Refusal(ctx, pb.Operation_OPERATION_OFFLINE_MOVE, r.Name); err != nil {
+		if err := m.Agent.Claims.Refusal(ctx, pb.Operation_OPERATION_OFFLINE_MOVE, r.Name); err != nil {
 			return err
 		}
 	}
@@ -81,8 +81,8 @@ func (r VM) Move(ctx context.Context, m *member.Member, send func(*apipb.Storage
 
 // disksElsewhere returns the disks that the move of a VM's directory to a volume has left on others.
 func disksElsewhere(ctx context.Context, m *member.Member, name, volume string) []string {
-	settings, _ := m.SettingsIn(ctx, m.Folder(volume, name)) // without them, the update claims only that the directory has moved
-	place := vm.Place{Settings: settings, Folder: m.Folder(volume, name)}
+	settings, _ := m.SettingsIn(ctx, m.Agent.Folder(volume, name)) // without them, the update claims only that the directory has moved
+	place := vm.Place{Settings: settings, Folder: m.Agent.Folder(volume, name)}
 	return slices.DeleteFunc(place.DisksElsewhere(), func(path string) bool { return m.VolumeOf(path) == volume })
 }
 
@@ -95,7 +95,7 @@ func (r VM) homeVolume(m *member.Member) (string, error) {
 		volumes = slices.Sorted(maps.Keys(s.Volumes))
 		home = cmp.Or(s.Groups[r.Name].GetVolume(), home)
 	})
-	if home != "" || m.Known(r.Name) {
+	if home != "" || m.Agent.Known(r.Name) {
 		return home, nil
 	}
 	for _, volume := range volumes {
@@ -118,7 +118,7 @@ func (r VM) command(ctx context.Context, m *member.Member) (*pb.StorageMoveStart
 	if err != nil || home == "" { // the database refuses a group without a directory
 		return start, err
 	}
-	folder := m.Folder(home, r.Name)
+	folder := m.Agent.Folder(home, r.Name)
 	if r.Disk == "" {
 		if path, user := m.UsedByOthers(r.Name, folder); path != "" {
 			return nil, rpcerr.Refused(catalog.RenameChangesUsedPath.Err(user, path))
@@ -149,7 +149,7 @@ func (r VM) command(ctx context.Context, m *member.Member) (*pb.StorageMoveStart
 	if start.MovedDisk, err = agent.Awaited(ctx, func() (string, error) { return place.PathOn(r.To, disk) }); err != nil {
 		return nil, rpcerr.Refused(err)
 	}
-	users, _ := m.MediaUsers()
+	users, _ := m.Agent.MediaUsers()
 	path := absolute(folder, disk.Path)
 	if others := slices.DeleteFunc(users[path], func(user string) bool { return user == r.Name }); len(others) > 0 {
 		return nil, rpcerr.Refused(catalog.RenameChangesUsedPath.Err(others[0], path))
@@ -173,7 +173,7 @@ func needsFormat(s *pb.State) error {
 
 // checkUsable returns why this node cannot move files to or from these volumes.
 func checkUsable(m *member.Member, volumes ...string) (err error) {
-	m.ViewAfterHandovers(func(s *pb.State) {
+	m.Agent.ViewAfterHandovers(func(s *pb.State) {
 		for _, name := range volumes {
 			switch v := s.Volumes[name]; {
 			case name == "":
@@ -202,7 +202,7 @@ func (r VM) moveOffline(ctx context.Context, m *member.Member, send func(*apipb.
 		return err
 	}
 	update := &apipb.StorageUpdate{Name: r.Name, To: r.To, Phase: "copying"}
-	err := m.Claims.Run(ctx, task, func(ctx context.Context) error {
+	err := m.Agent.Claims.Run(ctx, task, func(ctx context.Context) error {
 		var sent time.Time
 		return r.moveClaimed(ctx, m, update, func(n int64) {
 			update.Copied = min(update.Copied+n, update.Total)
@@ -221,7 +221,7 @@ func (r VM) moveOffline(ctx context.Context, m *member.Member, send func(*apipb.
 }
 
 func (r VM) moveClaimed(ctx context.Context, m *member.Member, update *apipb.StorageUpdate, copied func(int64)) error {
-	if m.Known(r.Name) { // it was added while the claim was waiting
+	if m.Agent.Known(r.Name) { // it was added while the claim was waiting
 		return rpcerr.Refused(catalog.VMMovedRunAgain.Err(r.Name))
 	}
 	start, err := r.command(ctx, m)
@@ -245,7 +245,7 @@ func (r VM) moveClaimed(ctx context.Context, m *member.Member, update *apipb.Sto
 	update.Total, _ = files.DataSize() // the move reports the error
 	committed := false
 	err = files.MoveOffline(ctx, func() error {
-		_, err := m.Claims.Commit(ctx)
+		_, err := m.Agent.Claims.Commit(ctx)
 		committed = err == nil
 		return err
 	})
@@ -269,7 +269,7 @@ type offlineMove interface {
 }
 
 func (r VM) offlineFiles(m *member.Member, home string, start *pb.StorageMoveStart, copied func(int64)) (offlineMove, error) {
-	folder := m.Folder(home, r.Name)
+	folder := m.Agent.Folder(home, r.Name)
 	if start.Disk != "" {
 		return vm.DiskMove{Folder: folder, From: start.Disk, To: start.MovedDisk, Copied: copied, Bandwidth: int64(r.Bandwidth)}, nil
 	}
@@ -277,7 +277,7 @@ func (r VM) offlineFiles(m *member.Member, home string, start *pb.StorageMoveSta
 	if err != nil {
 		return nil, err
 	}
-	directory, err := vm.NewHome(settings, folder, m.Folder(r.To, r.Name), 0, false)
+	directory, err := vm.NewHome(settings, folder, m.Agent.Folder(r.To, r.Name), 0, false)
 	if err != nil {
 		return nil, err
 	}
