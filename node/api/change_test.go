@@ -17,6 +17,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/node/agent"
 	"quorate/node/localdb"
+	"quorate/node/vms"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
 )
@@ -209,7 +210,7 @@ func nicLosesTheRaceForItsAddress(t *testing.T, r *mediaRig, folder string) {
 	})
 	r.m.Agent.Cluster = rivalCluster{r: r, mac: mac}
 	r.m.Replicator = r.m.Agent.Cluster
-	_, err := r.m.ChangeMachine(t.Context(), "web", folder, false, changes.AddCard{Network: "lan", MAC: mac})
+	_, err := vms.ChangeMachine(t.Context(), r.m, "web", folder, false, changes.AddCard{Network: "lan", MAC: mac})
 	if err == nil || !strings.Contains(err.Error(), "db still runs with the MAC address") {
 		t.Errorf("adding a NIC whose address db has just claimed: got %v, want a refusal that names db", err)
 	}

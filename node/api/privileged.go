@@ -11,7 +11,6 @@ import (
 	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/node/agent/witnessdir"
-	"quorate/node/member"
 	"quorate/node/vms"
 	"quorate/resources"
 )
@@ -51,7 +50,7 @@ func (h *API) harmlessResource(ctx context.Context, r *apipb.ResourceSetRequest)
 	if err != nil {
 		return err
 	}
-	member.ReadType(r) // check the same type that the handler will use
+	vms.ReadType(r) // check the same type that the handler will use
 	if !r.Add && r.Type == "" {
 		have := m.ResourcesOf(r.Group, r.Name)
 		if len(have) == 0 {
@@ -64,7 +63,7 @@ func (h *API) harmlessResource(ctx context.Context, r *apipb.ResourceSetRequest)
 		if err := m.Barrier(ctx); err != nil {
 			return err
 		}
-		return m.PlacesAllowed(vms.ResourceCommand(r))
+		return placesAllowed(m, vms.ResourceCommand(r))
 	}
 	if typ.Harmless(r.Settings) {
 		return nil
@@ -84,7 +83,7 @@ func (h *API) harmlessRemoval(ctx context.Context, r *apipb.ResourceRemoveReques
 	if err := m.Barrier(ctx); err != nil {
 		return err
 	}
-	return m.RemovalAllowed(r.Group, r.Name)
+	return removalAllowed(m, r.Group, r.Name)
 }
 
 // harmlessFence refuses a change of the fence agent or of its options, which only root may make.

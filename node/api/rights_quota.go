@@ -15,6 +15,7 @@ import (
 	"quorate/node/agent"
 	"quorate/node/member"
 	"quorate/node/provision/quota"
+	"quorate/node/vms"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
 	"quorate/resources/vm/overlay"
@@ -116,7 +117,7 @@ func (c *tagChecker) admitRevert(ctx context.Context, r *apipb.CheckpointRevertR
 	if r.WithoutMemory {
 		return nil
 	}
-	plan, err := c.m.CheckRevert(ctx, r)
+	plan, err := vms.CheckRevert(ctx, c.m, r)
 	if err != nil {
 		return err
 	}

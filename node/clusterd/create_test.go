@@ -14,6 +14,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/node/link/peer"
 	"quorate/node/member"
+	"quorate/node/servers"
 )
 
 // interrupted is a fake server whose Join call is interrupted by the administrator.
@@ -43,7 +44,7 @@ func TestInterruptedJoinLeavesNoNode(t *testing.T) {
 		Node:  &peer.Node{NodeServiceClient: interrupted{interrupt: cancel}, Name: "s2"},
 		About: &apipb.NodeDescription{Name: "s2", Version: cluster.Version, Format: cluster.Format},
 	}
-	if err := m.admin.AdmitOne(ctx, s2, time.Minute); err == nil {
+	if err := servers.AdmitNode(ctx, m.admin, s2, time.Minute); err == nil {
 		t.Fatal("AdmitOne succeeded although the join was interrupted")
 	}
 	m.db.View(func(s *pb.State) {
@@ -75,7 +76,7 @@ func TestNodeThatNeverComesUpIsRemoved(t *testing.T) {
 		Node:  &peer.Node{NodeServiceClient: joining{}, Name: "s2"},
 		About: &apipb.NodeDescription{Name: "s2", Version: cluster.Version, Format: cluster.Format},
 	}
-	if err := m.admin.AdmitOne(t.Context(), s2, time.Millisecond); err == nil || !strings.Contains(err.Error(), "removed again") {
+	if err := servers.AdmitNode(t.Context(), m.admin, s2, time.Millisecond); err == nil || !strings.Contains(err.Error(), "removed again") {
 		t.Errorf("AdmitOne = %v, want an error that contains \"removed again\"", err)
 	}
 	m.db.View(func(s *pb.State) {

@@ -12,6 +12,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/node/options"
+	"quorate/node/storage"
 	"quorate/quorum/witness"
 )
 
@@ -36,7 +37,7 @@ func TestDirectoryIsTestedBeforeItIsAVolume(t *testing.T) {
 	}
 	dir := t.TempDir()
 	adopt := func(dir string) (func(bool), error) {
-		_, end, err := m.admin.AdoptDirectory(t.Context(), dir)
+		_, end, err := storage.AdoptDirectory(t.Context(), m.admin, dir)
 		return end, err
 	}
 	left := func() int {

@@ -25,6 +25,7 @@ import (
 	"quorate/node/localdb"
 	"quorate/node/member"
 	"quorate/node/noded/keeperpb"
+	"quorate/node/servers"
 )
 
 // loadIncarnation reads the lowest incarnation that this node accepts. It is 0 if quorum was never forced.
@@ -72,7 +73,7 @@ var errPartOver = errors.New("this node has just stopped participating in the cl
 // force starts a new incarnation of the cluster from this node's state, with this node as the only voter. The
 // new log is complete before it replaces the old one, so a crash leaves one valid log.
 func (n *Node) force(m *part) error {
-	stored, _ := m.admin.StoredIncarnation(m.ctx) // the command has warned of what cannot be read
+	stored, _ := servers.StoredIncarnation(m.ctx, m.admin) // the command has warned of what cannot be read
 	if !n.detach(m, errors.New("quorum is being forced on this node")) {
 		return connect.NewError(connect.CodeUnavailable, errPartOver)
 	}

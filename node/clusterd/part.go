@@ -32,6 +32,7 @@ import (
 	"quorate/node/observe/checker"
 	"quorate/node/observe/history"
 	"quorate/node/observe/notifier"
+	"quorate/node/servers"
 	"quorate/node/sites"
 )
 
@@ -196,7 +197,7 @@ func (m *part) start(fresh bool) error {
 	m.startHistory()
 	m.wg.Go(func() { estate.Run(m.admin) })
 	m.wg.Go(func() { m.n.quotas.Sweep(m.admin) })
-	m.wg.Go(func() { m.admin.EraseFormerWitnesses(func() bool { return m.leaderStatus().IsLeader }) })
+	m.wg.Go(func() { servers.EraseFormerWitnesses(m.admin, func() bool { return m.leaderStatus().IsLeader }) })
 	m.wg.Go(func() { m.n.signIn.Run(m.admin) })
 	m.wg.Go(func() { m.n.api.Appliance.Sweep(m.admin) })
 	upkeep := m.n.api.Upkeep

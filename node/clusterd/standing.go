@@ -17,6 +17,7 @@ import (
 	"quorate/node/agent"
 	"quorate/node/member"
 	"quorate/node/noded/keeperpb"
+	"quorate/node/servers"
 )
 
 // Intervals for detecting that a membership has ended, and for restarting it.
@@ -64,7 +65,7 @@ func (m *part) othersSayRemoved() bool {
 		}
 	})
 	for _, id := range ids {
-		if st, err := m.admin.StandingOf(m.ctx, id); err == nil && st.Removed {
+		if st, err := servers.StandingOf(m.ctx, m.admin, id); err == nil && st.Removed {
 			return true
 		}
 	}

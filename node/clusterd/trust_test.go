@@ -23,6 +23,7 @@ import (
 	"quorate/node/clusterd/keys"
 	"quorate/node/localdb"
 	"quorate/node/member"
+	"quorate/node/servers"
 	"quorate/test/kit/wait"
 )
 
@@ -174,7 +175,8 @@ func TestEveryNodeOfLegacyClusterGetsCAKey(t *testing.T) {
 			t.Fatal(err)
 		}
 		req := &apipb.JoinRequest{NodeId: 4}
-		if err := m.admin.Issue(t.Context(), &member.Enrollee{About: &apipb.NodeDescription{SigningRequest: csr}}, req); err != nil {
+		enrollee := &member.Enrollee{About: &apipb.NodeDescription{SigningRequest: csr}}
+		if err := servers.IssueNodeCertificate(t.Context(), m.admin, enrollee, req); err != nil {
 			t.Fatal(err)
 		}
 		if len(req.NodeCert) == 0 || (len(req.CaKey) > 0) == named {
@@ -198,19 +200,19 @@ func TestWhatWaitsForCertificatesAndKeys(t *testing.T) {
 			nodes[id] = n
 		}
 	})
-	if err := errors.Join(m.admin.CertificatesCount(over), m.admin.KeyStays(over, 1)); err != nil {
+	if err := errors.Join(m.admin.CertificatesCount(over), servers.CheckKeyStays(over, m.admin, 1)); err != nil {
 		t.Errorf("where nothing is to be waited for: %v", err)
 	}
 	nodes[1].Facts.Trust.Signs, nodes[3].Facts.Trust.Has = 2, 1
 	for what, err := range map[string]error{
-		"node s3 has no certificate": m.admin.CertificatesCount(over), "only node s1 has the key": m.admin.KeyStays(over, 1),
+		"node s3 has no certificate": m.admin.CertificatesCount(over), "only node s1 has the key": servers.CheckKeyStays(over, m.admin, 1),
 	} {
 		if connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), what) {
 			t.Errorf("want %q: %v", what, err)
 		}
 	}
 	nodes[1].State = pb.NodeState_NODE_STATE_DOWN
-	if err := m.admin.KeyStays(over, 1); err != nil {
+	if err := servers.CheckKeyStays(over, m.admin, 1); err != nil {
 		t.Errorf("a node that is down is not removed: %v", err)
 	}
 }

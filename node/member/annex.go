@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"slices"
 
 	"go.uber.org/zap"
 
@@ -16,14 +15,13 @@ import (
 	"quorate/internal/rpcerr"
 	"quorate/node/agent"
 	"quorate/resources/vm"
-	"quorate/resources/vm/changes"
 )
 
 // VolumeOf returns the name of the volume that a file is on, or an empty string.
 func (m *Member) VolumeOf(path string) string { return vm.VolumeOf(m.Server.Opt.StorageDir, path) }
 
-// checkDiskVolume returns why this node cannot put a VM's disk on a volume other than that of its directory.
-func (m *Member) checkDiskVolume(volume string) (err error) {
+// CheckDiskVolume returns why this node cannot put a VM's disk on a volume other than that of its directory.
+func (m *Member) CheckDiskVolume(volume string) (err error) {
 	m.Agent.ViewAfterHandovers(func(s *pb.State) {
 		if _, err = VolumeFor(s, volume); err != nil {
 			return
@@ -41,7 +39,7 @@ func (m *Member) checkDiskVolume(volume string) (err error) {
 }
 
 // TakesDisks reports whether a clone or a restored VM can have disks on a volume other than that of its directory.
-func (m *Member) TakesDisks(volume string) bool { return m.checkDiskVolume(volume) == nil }
+func (m *Member) TakesDisks(volume string) bool { return m.CheckDiskVolume(volume) == nil }
 
 // ReachesDisks refuses an operation on the files of a VM if this node does not reach the volume of one of its annexed disks.
 func (m *Member) ReachesDisks(p vm.Place) (err error) {
@@ -54,36 +52,6 @@ func (m *Member) ReachesDisks(p vm.Place) (err error) {
 	})
 	if err != nil {
 		return catalog.DiskOnOtherVolume.Err(p.Name, err)
-	}
-	return nil
-}
-
-// mayChangeDisks refuses a change of an annexed disk whose volume this node does not reach, or that belongs to another VM too.
-func (m *Member) mayChangeDisks(name, folder string, was, next vm.Settings, c changes.Change) error {
-	touched := vm.Place{Settings: vm.Settings{Name: name}, Folder: folder}
-	isIn := func(s vm.Settings) func(vm.Disk) bool {
-		return func(d vm.Disk) bool { return slices.Contains(s.Disks, d) }
-	}
-	exclusive := true
-	switch k := c.(type) {
-	case changes.AddDisk:
-		touched.Disks, exclusive = slices.DeleteFunc(slices.Clone(next.Disks), isIn(was)), k.Path != ""
-	case changes.GrowDisk:
-		touched.Disks, exclusive = slices.DeleteFunc(slices.Clone(next.Disks), isIn(was)), false
-	case changes.RemoveDisk:
-		if k.Delete {
-			touched.Disks = slices.DeleteFunc(slices.Clone(was.Disks), isIn(next))
-		}
-	}
-	if err := m.ReachesDisks(touched); err != nil || !exclusive || len(touched.Annexed()) == 0 {
-		return err
-	}
-	users, unknown := m.Agent.MediaUsers()
-	path := touched.Annexed()[0].Path
-	if others := slices.DeleteFunc(users[path], func(user string) bool { return user == name }); len(others) > 0 {
-		return rpcerr.Refused(catalog.DiskOfOtherVMs.Err(path, others[0]))
-	} else if len(unknown) > 0 {
-		return rpcerr.Refused(catalog.DiskMaybeOfOtherVM.Err(path, unknown[0]))
 	}
 	return nil
 }
@@ -126,14 +94,14 @@ func (m *Member) DiscardAnnexed(old vm.Place) error {
 
 // Replaced finishes the replacement of the stopped VM old by the one that is in its directory now. Neither failure harms that VM.
 func (m *Member) Replaced(ctx context.Context, old vm.Place) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ChangeTimeout)
 	defer cancel()
-	m.settleVolumes(ctx, old.Folder, nil)
+	m.SettleVolumes(ctx, old.Folder, nil)
 	return m.DiscardAnnexed(old)
 }
 
-// settleVolumes leaves the VM in folder only the volumes that its settings and its process name. mc may be nil.
-func (m *Member) settleVolumes(ctx context.Context, folder string, mc *vm.Machine) {
+// SettleVolumes leaves the VM in folder only the volumes that its settings and its process name. mc may be nil.
+func (m *Member) SettleVolumes(ctx context.Context, folder string, mc *vm.Machine) {
 	settings, err := vm.Load(folder)
 	if err != nil {
 		return
@@ -145,63 +113,6 @@ func (m *Member) settleVolumes(ctx context.Context, folder string, mc *vm.Machin
 	if err := m.Agent.SetVolumes(ctx, settings.Name, all...); err != nil { // the VM's next start repeats it
 		m.Log.Warn("cannot record the volumes of a VM's disks", zap.String("machine", settings.Name), zap.Error(err))
 	}
-}
-
-// trashedAnnex finds the newest entry of an annexed disk that went to the trash with its VM.
-func (m *Member) trashedAnnex(ctx context.Context, d vm.Disk) (entry Trashed, found bool, err error) {
-	all, unreadable, _ := m.ListTrash(ctx, m.VolumeOf(d.Path)) // a volume that was removed has no entries
-	if len(unreadable) > 0 {
-		return entry, false, rpcerr.Refused(catalog.DiskNotRestorableNow.Err(d.Path, unreadable[0]))
-	}
-	for _, t := range slices.Backward(all) {
-		if t.WithMachine && t.Disk.Path == d.Path {
-			return t, true, nil
-		}
-	}
-	return entry, false, nil
-}
-
-// LostAnnexed returns the paths of those annexed disks of a VM in the trash that ReviveAnnexed cannot bring back.
-func (m *Member) LostAnnexed(ctx context.Context, p vm.Place) (lost []string, err error) {
-	for _, d := range p.Annexed() {
-		if _, err := os.Lstat(d.Path); err == nil {
-			continue
-		}
-		_, found, err := m.trashedAnnex(ctx, d)
-		if err != nil {
-			return nil, err
-		}
-		if !found {
-			lost = append(lost, d.Path)
-		}
-	}
-	return lost, nil
-}
-
-// ReviveAnnexed moves the annexed disks of a VM in the trash back to their places, as far as the trashes still have them.
-func (m *Member) ReviveAnnexed(ctx context.Context, p vm.Place) error {
-	for _, d := range p.Annexed() {
-		if _, err := os.Lstat(d.Path); err == nil {
-			continue
-		}
-		entry, found, err := m.trashedAnnex(ctx, d)
-		if err != nil {
-			return err
-		}
-		if !found {
-			continue // the restore warns of it
-		}
-		bin := m.Agent.Bin(entry.Volume)
-		err = vm.MakeAnnex(d.Path)
-		if err == nil {
-			err = trash.Move(bin.Content(entry.ID))(d.Path)
-		}
-		if err != nil {
-			return catalog.DiskRestoreFailed.Err(d.Path, err)
-		}
-		_ = bin.Forget(entry.ID) // a description without content expires
-	}
-	return nil
 }
 
 func diskEntry(s vm.Settings, d vm.Disk) trash.Entry {

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"slices"
-	"time"
 
 	"connectrpc.com/connect"
 
@@ -102,25 +101,6 @@ func (m *Member) Certify(ctx context.Context, r *apipb.CertifyRequest) (*apipb.C
 	}
 	errs = append([]error{err}, errs...)
 	return nil, connect.NewError(connect.CodeUnavailable, catalog.NoSigningNode.Err(errors.Join(errs...)))
-}
-
-// keyStaysTimeout is how long a leaving node waits for another node to get the CA key.
-const keyStaysTimeout = 15 * time.Second
-
-// KeyStays waits until a node can be removed without losing the CA key, which could happen if both nodes with
-// the key were removed in quick succession. It does not wait for a node that is down, which cannot pass the
-// key on.
-func (m *Member) KeyStays(ctx context.Context, node uint64) error {
-	name := ""
-	err := m.Until(ctx, keyStaysTimeout, "another node has the CA key", func(s *pb.State) (bool, error) {
-		n := s.Nodes[node]
-		name = n.GetName()
-		return n.GetState() != pb.NodeState_NODE_STATE_UP || len(s.Nodes) == 1 || !cluster.TakesTheKey(s, node), nil
-	})
-	if connect.CodeOf(err) != connect.CodeDeadlineExceeded {
-		return err
-	}
-	return rpcerr.Refused(catalog.LastSigningNode.Err(name))
 }
 
 // SecretFor returns a key for the member by, if that member is entitled to it. A node that has a key has also

@@ -53,7 +53,7 @@ func (m *Member) AddDisk(ctx context.Context, set *pb.ResourceSet, force bool) (
 	if res.Settings["format"] != "" {
 		content = vacate.LeaveContent
 	}
-	if err = m.vacate(ctx, lun, force, content); err == nil {
+	if err = m.Vacate(ctx, lun, force, content); err == nil {
 		err = m.prepareLUN(ctx, set, force)
 	}
 	if err != nil {

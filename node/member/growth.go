@@ -15,9 +15,9 @@ import (
 // sizeReportTimeout is how long a change waits until the database has the new size of a VM.
 const sizeReportTimeout = 5 * time.Second
 
-// admitGrowth refuses a change that adds more memory or vCPUs to a running VM than this node has capacity for. mc may be nil. The
+// AdmitGrowth refuses a change that adds more memory or vCPUs to a running VM than this node has capacity for. mc may be nil. The
 // caller calls done after the change. Until then no other VM of this node grows, so that two do not count on the same capacity.
-func (m *Member) admitGrowth(ctx context.Context, name string, mc *vm.Machine, c changes.Change) (done func(), err error) {
+func (m *Member) AdmitGrowth(ctx context.Context, name string, mc *vm.Machine, c changes.Change) (done func(), err error) {
 	set, is := c.(changes.Set)
 	if !is || mc == nil || set.MemoryMiB == nil && set.CPUs == nil {
 		return func() {}, nil
@@ -49,7 +49,7 @@ func (m *Member) admitGrowth(ctx context.Context, name string, mc *vm.Machine, c
 
 // awaitSize waits until the agent has reported the size with which a VM runs. After a timeout the report still follows.
 func (m *Member) awaitSize(ctx context.Context, name string, running vm.Settings) {
-	for deadline := time.Now().Add(sizeReportTimeout); ctx.Err() == nil && time.Now().Before(deadline); time.Sleep(lanePoll) {
+	for deadline := time.Now().Add(sizeReportTimeout); ctx.Err() == nil && time.Now().Before(deadline); time.Sleep(LanePoll) {
 		counted := false
 		m.DB.View(func(s *pb.State) {
 			g := s.Groups[name]

@@ -4,12 +4,8 @@ import (
 	"context"
 
 	"quorate/cluster"
-	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/node/agent/checkpoint"
-	"quorate/node/agent/survey"
 	"quorate/resources/vm"
-	"quorate/resources/vm/firmware"
 )
 
 // MachineTypeForNew returns the machine type of a new VM.
@@ -30,24 +26,4 @@ func (m *Member) WithNewDevices(settings vm.Settings) vm.Settings {
 		}
 	})
 	return settings
-}
-
-// CertificatesOf returns the Secure Boot certificates of the VM in folder, or nil if it has no Secure Boot.
-func (m *Member) CertificatesOf(ctx context.Context, folder string, s vm.Settings) *apipb.SecureBootCertificates {
-	disk, has := s.Variables()
-	if !has || !s.SecureBoot {
-		return nil
-	}
-	var file []byte
-	err := inFolder(ctx, func(ctx context.Context) error {
-		cp, err := m.Agent.Checkpoints.Folders.Index(ctx, folder)
-		if err == nil {
-			file, err = checkpoint.DisksOf(folder, cp).ReadVariables(ctx, disk, cluster.PresentLayers(cp))
-		}
-		return err
-	})
-	if err != nil {
-		return survey.DescribeCertificates(firmware.Certificates{}, err)
-	}
-	return survey.DescribeCertificates(firmware.CertificatesIn(file))
 }

@@ -1,8 +1,8 @@
-// Package member has the operations and queries that clusterd's RPC handlers share, such as adding a node or
-// changing the quorum. Many of them propose several commands and wait for their effect.
+// Package member has the operations and queries that the handlers of several subjects share, such as finding a VM or
+// claiming a disk. Many of them propose several commands and wait for their effect.
 //
-// The rule for what belongs where: each subject, such as node/vms, has its RPC handlers. member has the
-// operations and queries that handlers share, and knows no RPC envelope of a caller.
+// The rule for what belongs where: each subject, such as node/vms, has its RPC handlers and the operations that only they
+// use. member has the rest, and knows no RPC envelope of a caller.
 //
 // The handlers and node/clusterd call this package. It decides nothing that package cluster decides: the
 // database may refuse any command, and the steps done until then are undone or reported.

@@ -2,7 +2,10 @@ package member
 
 import (
 	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
 	"quorate/host/disk/san"
+	"quorate/internal/catalog"
+	"quorate/internal/rpcerr"
 )
 
 // TargetsOf converts SAN targets into API messages.
@@ -23,4 +26,20 @@ func lunOf(l san.LUN) *apipb.Lun {
 		Url: l.URL, Id: l.ID, Serial: l.Serial, Vendor: l.Vendor, Product: l.Product, Size: l.Size, BlockSize: int32(l.BlockSize),
 		Holds: l.Holds, HostId: l.HostID,
 	}
+}
+
+// NodeNamed finds a node by its name.
+func (m *Member) NodeNamed(name string) (uint64, error) {
+	var found uint64
+	m.DB.View(func(s *pb.State) {
+		for id, n := range s.Nodes {
+			if n.Name == name {
+				found = id
+			}
+		}
+	})
+	if found == 0 {
+		return 0, rpcerr.NotFound(catalog.NoSuchNode.Err(name))
+	}
+	return found, nil
 }

@@ -2,24 +2,17 @@ package member
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"quorate/cluster"
-	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/resources"
-	"quorate/resources/vm"
 )
 
 // RemoveStates removes the files of discarded saved states. The VM's owner removes any remaining files when
@@ -36,58 +29,6 @@ func (m *Member) RemoveStates(name string) {
 func (m *Member) MoveOff(ctx context.Context, name string, to uint64) error {
 	_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupMove{GroupMove: &pb.GroupMove{Name: name, To: to}}})
 	return err
-}
-
-// SuitsOff returns an error if a stopped or saved VM cannot run on a node.
-func (m *Member) SuitsOff(ctx context.Context, name string, to uint64) error {
-	var volume, folder, there string
-	var by *pb.SavedBy
-	m.DB.View(func(s *pb.State) {
-		g := s.Groups[name]
-		volume = g.GetVolume()
-		folder = g.GetFolder()
-		there = cluster.NodeName(s, to)
-		by = g.GetSaved().GetBy()
-	})
-	var bad []string
-	var err error
-	if by != nil {
-		bad, err = m.Agent.Unsuited(ctx, name, volume, by, to)
-	} else {
-		var settings vm.Settings
-		if settings, err = vm.Load(filepath.Join(m.Server.Opt.StorageDir, volume, folder)); errors.Is(err, os.ErrNotExist) {
-			return nil // not mounted on this node: the start will report any problem
-		}
-		if err == nil {
-			bad, err = m.missingForStart(ctx, settings, volume, to)
-		}
-	}
-	switch {
-	case err != nil:
-		return catalog.NodeUnchecked.Err(there, name, err)
-	case len(bad) > 0:
-		return connect.NewError(connect.CodeFailedPrecondition, errors.New(strings.Join(bad, "; ")))
-	}
-	return nil
-}
-
-// missingForStart lists what a node lacks to boot a VM.
-func (m *Member) missingForStart(ctx context.Context, s vm.Settings, volume string, to uint64) (bad []string, err error) {
-	by := &pb.SavedBy{MachineType: s.MachineType} // a fresh boot does not need hardware like the previous node's
-	for _, n := range s.Networks {
-		by.Networks = append(by.Networks, n.Name)
-	}
-	f, err := m.Agent.FactsAt(ctx, to, &apipb.MigrationFactsRequest{})
-	if err != nil {
-		return nil, err
-	}
-	by.Node = f.Name
-	by.Kvm = f.Kvm
-	by.CpuVendor = f.CpuVendor
-	by.CpuFamily = f.CpuFamily
-	by.CpuModelNumber = f.CpuModelNumber
-	by.QemuVersion = f.QemuVersion
-	return m.Agent.Unsuited(ctx, s.Name, volume, by, to)
 }
 
 // Settle moves a saved VM that is about to start to a suitable node, if its owner cannot resume it. The error

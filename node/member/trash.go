@@ -3,19 +3,13 @@ package member
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/rules/notes"
@@ -25,8 +19,6 @@ import (
 	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/node/agent"
-	"quorate/node/agent/checkpoint"
-	"quorate/resources"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
 )
@@ -81,36 +73,6 @@ func (m *Member) ListTrash(ctx context.Context, only string) (all []Trashed, unr
 	return all, unreadable, err
 }
 
-// FindTrashed returns the entry with an ID, or the only entry of a VM.
-func (m *Member) FindTrashed(ctx context.Context, named, volume string) (Trashed, error) {
-	all, unreadable, err := m.ListTrash(ctx, volume)
-	if err != nil {
-		return Trashed{}, err
-	}
-	named = strings.TrimSpace(named)
-	found := slices.DeleteFunc(slices.Clone(all), func(t Trashed) bool { return !strings.EqualFold(t.ID, named) })
-	if len(found) == 0 && named != "" {
-		found = slices.DeleteFunc(all, func(t Trashed) bool { return t.WithMachine || !resources.SameLabel(t.Machine, named) })
-	}
-	switch len(found) {
-	case 1:
-		return found[0], nil
-	case 0:
-		return Trashed{}, NoTrashEntry(named, unreadable)
-	}
-	var choices []message.Text
-	for _, t := range found {
-		choices = append(choices, catalog.TrashChoice.With(t.ID, t.Entry, t.Volume))
-	}
-	return Trashed{}, rpcerr.Invalid(catalog.TrashEntryAmbiguous.Err(named, message.Join(choices, ", ")))
-}
-
-// NoTrashEntry is the error for an entry that ListTrash did not find.
-func NoTrashEntry(named string, unreadable []message.Text) error {
-	text := catalog.NoSuchTrashEntry.With(named)
-	return connect.NewError(connect.CodeNotFound, message.Join(append([]message.Text{text}, unreadable...), "; ").Err())
-}
-
 // NoteAs records an event of the catalogue in the name of the caller.
 func (m *Member) NoteAs(ctx context.Context, subject string, event message.Text) {
 	if _, err := m.Propose(context.WithoutCancel(ctx), notes.Command(subject, event)); err != nil {
@@ -140,19 +102,6 @@ func (m *Member) MachineEntry(kind, name, folder string) trash.Entry {
 		e.Group, _ = protojson.Marshal(kept) // fails only for invalid UTF-8, which no command can contain
 	})
 	return e
-}
-
-// DeleteMachine moves the directory of a VM that has left the cluster to the trash, or deletes it. It returns
-// the ID of the trash entry, if any.
-func (m *Member) DeleteMachine(folder string, e trash.Entry) (id string, err error) {
-	volume := filepath.Base(filepath.Dir(folder))
-	if info, err := os.Lstat(folder); err != nil || !info.IsDir() {
-		return "", vm.Delete(folder) // Delete reports the problem
-	}
-	if id, err = m.Agent.Discard(volume, e, trash.Move(folder)); id == "" && err == nil {
-		return "", vm.Delete(folder)
-	}
-	return m.Agent.KeptInTrash(volume, id), err
 }
 
 // ReplaceVia returns a function for vm.FromPoint.Discard, which stores the ID of the new trash entry in id.
@@ -210,58 +159,5 @@ func (d *diskDiscarder) Discard(s vm.Settings, disk vm.Disk, path string) (kept 
 	return d.id != "", err
 }
 
-// CheckpointsNow returns the checkpoints of a VM, or nil.
-func (m *Member) CheckpointsNow(ctx context.Context, name string) *pb.Checkpoints {
-	g, _ := m.withCheckpoints(ctx, name)
-	return g.GetCheckpoints()
-}
-
-// DropReverted deletes the trash entries that are based on just-deleted checkpoints of a VM, because the
-// merge changes the layers below those entries. had holds the checkpoints before the deletion.
-func (m *Member) DropReverted(ctx context.Context, name string, had *pb.Checkpoints) (ids []string) {
-	g, err := m.machineNamed(name)
-	if err != nil {
-		return nil
-	}
-	all, _, _ := m.ListTrash(ctx, "") // an entry that is missed here is refused by TrashRestore, and expires
-	all = slices.DeleteFunc(all, func(t Trashed) bool {
-		return t.Kind != trash.Reverted || checkpoint.BaseOf(had, t.Entry) == nil || checkpoint.BaseOf(g.Checkpoints, t.Entry) != nil
-	})
-	if len(all) == 0 {
-		return nil
-	}
-	settings, _ := vm.Load(m.Agent.Folder(g.Volume, g.Folder))
-	for _, t := range all {
-		// A copy of the VM's directory has the same checkpoints.
-		if strings.EqualFold(t.UUID, settings.UUID) && m.Agent.Bin(t.Volume).Delete(t.ID) == nil {
-			ids = append(ids, t.ID)
-			m.NoteAs(ctx, t.Volume, catalog.TrashEmptiedWithCheckpoint.With(t.Entry, t.Volume, t.Checkpoint.Name, t.ID))
-		}
-	}
-	return ids
-}
-
-// RestoreReverted restores the state that a revert discarded, by another revert. With check it changes
-// nothing. It returns the trash entry for the state that is discarded now, or why there would be none.
-func (m *Member) RestoreReverted(ctx context.Context, t Trashed, name string, check bool) (id, notKept string, err error) {
-	g, err := m.withCheckpoints(ctx, name)
-	if err != nil {
-		return "", "", err
-	}
-	base := checkpoint.BaseOf(g.Checkpoints, t.Entry)
-	if base == nil {
-		return "", "", rpcerr.Refused(catalog.BaseCheckpointGone.Err(t.Entry, t.Checkpoint.Name, name))
-	}
-	m.DB.View(func(s *pb.State) { notKept = cluster.RevertNotKept(s, g.Checkpoints).String() })
-	revert := &pb.CheckpointRevert{Group: name, Id: base.Id, WithoutMemory: true, Trash: t.Volume + "/" + t.ID}
-	if check {
-		return "", notKept, m.checkRevert(ctx, g, base, revert)
-	}
-	if id, err = m.revert(ctx, g, base, revert); err != nil {
-		return id, notKept, err
-	}
-	if err := m.Agent.Bin(t.Volume).Delete(t.ID); err != nil && !errors.Is(err, trash.ErrNoEntry) { // the entry still exists if it was copied
-		m.Log.Warn("a restored entry stays in the trash", zap.String("entry", t.ID), zap.Error(err))
-	}
-	return id, notKept, nil
-}
+// MaxNamedInEvent is how many of the objects that have left with another an event names.
+const MaxNamedInEvent = 20

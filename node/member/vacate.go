@@ -10,8 +10,8 @@ import (
 	"quorate/quorum/witness"
 )
 
-// vacate frees a cluster disk for another use, and records what it removed. The disk must be claimed.
-func (m *Member) vacate(ctx context.Context, d *pb.Disk, force bool, c vacate.Content) error {
+// Vacate frees a cluster disk for another use, and records what it removed. The disk must be claimed.
+func (m *Member) Vacate(ctx context.Context, d *pb.Disk, force bool, c vacate.Content) error {
 	ctx, cancel := context.WithTimeout(ctx, vacate.Timeout)
 	defer cancel()
 	url := cluster.DiskURL(d, m.ID.NodeID)

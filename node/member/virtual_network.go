@@ -7,7 +7,6 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
-	"quorate/cluster/answer"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/names"
 	"quorate/internal/catalog"
@@ -36,18 +35,4 @@ func (m *Member) NetworkFor(name string) (string, error) {
 		return "", connect.NewError(connect.CodeFailedPrecondition, why.Err())
 	}
 	return name, nil
-}
-
-// missingNetworks describes the virtual networks that a newly added node lacks.
-func (m *Member) missingNetworks(name string) (out []string) {
-	m.DB.View(func(s *pb.State) {
-		for _, v := range answer.VirtualNetworks(s) {
-			for _, n := range v.Nodes {
-				if n.Node == name && n.Lacks != "" {
-					out = append(out, n.Lacks)
-				}
-			}
-		}
-	})
-	return out
 }

@@ -114,16 +114,6 @@ func (m *Member) BarredEverywhere(name string) (err error) {
 	return err
 }
 
-// ShowThere forwards a VmShow request to the VM's node.
-func (m *Member) ShowThere(ctx context.Context, owner uint64, r *apipb.VmShowRequest) (*connect.Response[apipb.VmShowResponse], error) {
-	c, done, err := m.ClusterOf(owner)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	return c.VmShow(ctx, connect.NewRequest(r))
-}
-
 // ClusterOf returns a client for the cluster service of another member.
 func (m *Member) ClusterOf(id uint64) (apipbconnect.ClusterServiceClient, func(), error) {
 	hc, url, err := m.HTTPTo(id)
@@ -133,5 +123,28 @@ func (m *Member) ClusterOf(id uint64) (apipbconnect.ClusterServiceClient, func()
 	return apipbconnect.NewClusterServiceClient(hc, url), hc.CloseIdleConnections, nil
 }
 
-// BidiClient is a bidirectional stream to another node.
-type BidiClient = connect.BidiStreamForClient[apipb.Chunk, apipb.Chunk]
+// RunningMachine returns the handle of a VM that has a process on this node, or nil. It also finds VMs that a
+// freshly started clusterd has not scanned yet.
+func (m *Member) RunningMachine(ctx context.Context, name string) (*vm.Machine, error) {
+	if mc, is := m.Agent.Machine(name).(*vm.Machine); is && !mc.Gone() {
+		return mc, nil
+	}
+	mc, err := m.Agent.Host.Lookup(ctx, name)
+	if mc != nil {
+		m.Agent.Adopt(mc)
+	}
+	return mc, err
+}
+
+// SharedWithOthers returns a highly available VM other than self that has the UUID, a MAC address or a disk
+// of place, and the shared value.
+func (m *Member) SharedWithOthers(place vm.Place, self string) (other, shared string) {
+	all := m.Agent.Machines()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if shared := place.Shares(all[name]); shared != "" && name != self {
+			return name, shared
+		}
+	}
+	other, identity := m.Agent.RunsWithIdentityOf(self, place.Settings) // a running process may have different settings than its file
+	return other, identity.String()
+}

@@ -24,7 +24,7 @@ import (
 // usualSamples is the most steps of a range if the caller has chosen no step: about one for each pixel of a chart.
 const usualSamples = 800
 
-// byHistory is byMember with the member's history.
+// byHistory is like Membership.Respond, and also passes the member's history.
 func byHistory[T any](h *Handlers, answer func(*member.Member, *history.Store) (*T, error)) (*connect.Response[T], error) {
 	return h.member.Respond(func(m *member.Member) (*T, error) {
 		var store *history.Store

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
+	pb "quorate/cluster/clusterpb"
 	"quorate/host/network/address"
 	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
@@ -68,4 +70,32 @@ func probeAddress(ctx context.Context, ip netip.Addr, network string) error {
 		return connect.NewError(connect.CodeFailedPrecondition, conflict)
 	}
 	return err
+}
+
+// heldTimeout is the timeout for the cluster address to come online.
+const heldTimeout = 20 * time.Second
+
+// setAddress sets the cluster address, or removes it if ip is empty.
+func setAddress(ctx context.Context, m *member.Member, ip string) error {
+	_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: &pb.ClusterSet{Address: &ip}}})
+	return err
+}
+
+// addressIsHeld waits until a node has brought the cluster address online.
+func addressIsHeld(ctx context.Context, m *member.Member) error {
+	return m.Until(ctx, heldTimeout, "the cluster's address is online", func(s *pb.State) (bool, error) {
+		g := s.Groups[cluster.ClusterGroup]
+		switch {
+		case g == nil || g.Status.GetEpoch() != g.Epoch:
+			return false, nil
+		case g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED:
+			return false, rpcerr.Refused(catalog.WillRetry.Err(g.Status.CodedDetail.Text(g.Status.Detail)))
+		}
+		return g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE, nil
+	})
+}
+
+func addressOwner(m *member.Member) (name string) {
+	m.DB.View(func(s *pb.State) { name = cluster.NodeName(s, s.Groups[cluster.ClusterGroup].GetOwner()) })
+	return name
 }

@@ -12,6 +12,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
+	"quorate/internal/rpcerr"
 	"quorate/node/member"
 	"quorate/node/storage"
 )
@@ -39,7 +40,7 @@ func (h *Handlers) NodeAdd(ctx context.Context, r *connect.Request[apipb.NodeAdd
 		return err
 	}
 	tell := member.Teller(out.Send)
-	others, err := h.openAll(ctx, r.Msg.Nodes, m.DescribeOthers(ctx))
+	others, err := h.openAll(ctx, r.Msg.Nodes, describeOthers(ctx, m))
 	if err != nil {
 		return err
 	}
@@ -61,7 +62,7 @@ func (h *Handlers) NodeAdd(ctx context.Context, r *connect.Request[apipb.NodeAdd
 		}
 		tell.Warn("disks", "%v. Nothing is stored there: if that SAN is gone, see `clusterctl san logout --help`", err)
 	}
-	if err := m.Admit(ctx, others, tell); err != nil {
+	if err := admitNodes(ctx, m, others, tell); err != nil {
 		return err
 	}
 	if len(portals) > 0 || h.server.SAN.HasKernelLUNs(ctx) {
@@ -136,7 +137,7 @@ func (h *Handlers) removeNode(ctx context.Context, m *member.Member, r *apipb.No
 	if err := checkHandOver(ctx, m, id); err != nil {
 		return nil, err
 	}
-	if err := m.KeyStays(ctx, id); err != nil {
+	if err := CheckKeyStays(ctx, m, id); err != nil {
 		return nil, err
 	}
 	if err := leave(ctx, false); err != nil {
@@ -183,7 +184,7 @@ func (h *Handlers) QuorumSet(
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	if err := m.SetQuorum(ctx, member.WitnessWish{Mode: r.Msg.Mode, Disk: r.Msg.Witness, Share: r.Msg.Share, Force: r.Msg.Force},
+	if err := setQuorum(ctx, m, witnessWish{Mode: r.Msg.Mode, Disk: r.Msg.Witness, Share: r.Msg.Share, Force: r.Msg.Force},
 		catalog.RequestedByAdministrator.With()); err != nil {
 		return nil, err
 	}
@@ -191,4 +192,23 @@ func (h *Handlers) QuorumSet(
 	return connect.NewResponse(&apipb.QuorumSetResponse{
 		Quorum: q, Text: fmt.Sprintf("quorum is %s, %d of %d votes are needed", q.Mode, q.Needed, q.Total),
 	}), nil
+}
+
+// keyStaysTimeout is how long a leaving node waits for another node to get the CA key.
+const keyStaysTimeout = 15 * time.Second
+
+// CheckKeyStays waits until a node can be removed without losing the CA key, which could happen if both nodes with
+// the key were removed in quick succession. It does not wait for a node that is down, which cannot pass the
+// key on.
+func CheckKeyStays(ctx context.Context, m *member.Member, node uint64) error {
+	name := ""
+	err := m.Until(ctx, keyStaysTimeout, "another node has the CA key", func(s *pb.State) (bool, error) {
+		n := s.Nodes[node]
+		name = n.GetName()
+		return n.GetState() != pb.NodeState_NODE_STATE_UP || len(s.Nodes) == 1 || !cluster.TakesTheKey(s, node), nil
+	})
+	if connect.CodeOf(err) != connect.CodeDeadlineExceeded {
+		return err
+	}
+	return rpcerr.Refused(catalog.LastSigningNode.Err(name))
 }

@@ -42,7 +42,7 @@ func (h *Handlers) ClusterSet(
 		}
 	}
 	if sensitivity != "" {
-		if err := m.SetSensitivity(ctx, sensitivity); err != nil {
+		if err := setSensitivity(ctx, m, sensitivity); err != nil {
 			return nil, err
 		}
 	}
@@ -74,10 +74,10 @@ func (h *Handlers) setAddress(ctx context.Context, m *member.Member, ip string) 
 			return err
 		}
 	}
-	if err := m.SetAddress(ctx, ip); err != nil || ip == "" {
+	if err := setAddress(ctx, m, ip); err != nil || ip == "" {
 		return err
 	}
-	return m.AddressIsHeld(ctx)
+	return addressIsHeld(ctx, m)
 }
 
 // ClusterUpgrade implements the service.

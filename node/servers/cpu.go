@@ -6,6 +6,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
@@ -13,6 +14,7 @@ import (
 	"quorate/internal/rpcerr"
 	"quorate/migration"
 	"quorate/node/agent"
+	"quorate/node/member"
 )
 
 // ClusterCpu implements the service.
@@ -26,7 +28,7 @@ func (h *Handlers) ClusterCpu(
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(m.CpuInfo()), nil
+	return connect.NewResponse(cpuInfo(m)), nil
 }
 
 // ClusterCpuSet implements the service.
@@ -51,5 +53,11 @@ func (h *Handlers) ClusterCpuSet(
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: &pb.ClusterSet{CpuModel: &model}}}); err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(m.CpuInfo()), nil
+	return connect.NewResponse(cpuInfo(m)), nil
+}
+
+// cpuInfo returns the CPU model that VMs get, and which nodes support it.
+func cpuInfo(m *member.Member) (out *apipb.ClusterCpuResponse) {
+	m.DB.View(func(s *pb.State) { out = answer.CPU(s) })
+	return out
 }

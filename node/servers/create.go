@@ -70,7 +70,7 @@ func (h *Handlers) CreateCluster(ctx context.Context, r *apipb.CreateRequest, te
 			h.SignIn.EnsureConsoleKey(ctx)
 		}
 	}
-	if err := m.Complete(ctx, r, others, tell); err != nil {
+	if err := completeCreation(ctx, m, r, others, tell); err != nil {
 		return catalog.ClusterIncomplete.Err(r.Name, err)
 	}
 	if err := h.Networks.RecordKept(ctx, m); err != nil {
@@ -89,7 +89,7 @@ func (h *Handlers) checkCreate(ctx context.Context, r *apipb.CreateRequest, m *m
 		return rpcerr.Invalid(message.OfError(err).Err())
 	}
 	if r.Quorum != "" {
-		mode, err := member.ReadMode(member.WitnessWish{Mode: r.Quorum, Disk: r.Witness, Share: r.Share})
+		mode, err := readMode(witnessWish{Mode: r.Quorum, Disk: r.Witness, Share: r.Share})
 		if err != nil {
 			return rpcerr.Invalid(message.OfError(err).Err())
 		}
@@ -168,8 +168,8 @@ func (h *Handlers) openAll(ctx context.Context, specs []string, peers []*apipb.N
 		d, r := self, (*peer.Node)(nil)
 		if !h.isSelf(ctx, spec) {
 			if m := h.member.Current(); m != nil {
-				if id := m.MemberNamed(ctx, spec); id != 0 {
-					if err := m.Stays(id); err != nil {
+				if id := memberNamed(ctx, m, spec); id != 0 {
+					if err := checkNodeStays(m, id); err != nil {
 						return nil, err
 					}
 					continue
@@ -295,4 +295,61 @@ func (h *Handlers) Join(ctx context.Context, r *connect.Request[apipb.JoinReques
 		return nil, err
 	}
 	return connect.NewResponse(&apipb.JoinResponse{}), nil
+}
+
+// completeCreation sets up a newly founded cluster: portals, address, other nodes, disks and quorum. It is
+// idempotent.
+func completeCreation(ctx context.Context, m *member.Member, r *apipb.CreateRequest, others []*member.Enrollee, tell member.Teller) error {
+	if err := m.WaitLeader(ctx); err != nil {
+		return err
+	}
+	for _, portal := range r.Portals {
+		if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_PortalAdd{PortalAdd: &pb.PortalAdd{Portal: portal}}}); err != nil {
+			return err
+		}
+	}
+	if r.Ip != "" {
+		if err := setFirstAddress(ctx, m, r.Ip, tell); err != nil {
+			return err
+		}
+	}
+	if err := admitNodes(ctx, m, others, tell); err != nil {
+		return err
+	}
+	if err := allCameUp(ctx, m, member.JoinTimeout); err != nil {
+		return err
+	}
+	if err := setUpStorage(ctx, m, r, tell); err != nil {
+		return err
+	}
+	if r.Ip != "" {
+		if err := addressIsHeld(ctx, m); err != nil {
+			tell.Warn("address", "%v", err)
+		} else {
+			tell.Say("address", "%s has the cluster's address, %s", addressOwner(m), r.Ip)
+		}
+	}
+	return nil
+}
+
+// setFirstAddress sets the address of a new cluster. By default the cluster does not use a SAN network. If an
+// administrator puts the address there, nodes, clients and SAN share that network, as with a single NIC for
+// everything.
+func setFirstAddress(ctx context.Context, m *member.Member, ip string, tell member.Teller) error {
+	var set *pb.NetworkSet
+	m.DB.View(func(s *pb.State) {
+		for _, n := range s.Networks {
+			if cluster.OnNetwork(n.Subnet, ip) && n.Role == pb.NetworkRole_NETWORK_ROLE_NONE {
+				set = &pb.NetworkSet{Network: n.Subnet, Role: pb.NetworkRole_NETWORK_ROLE_CLUSTER_AND_CLIENT}
+			}
+		}
+	})
+	if set != nil {
+		if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NetworkSet{NetworkSet: set}}); err != nil {
+			return err
+		}
+		tell.Warn("network", "%s is used for the SAN and also for the cluster and its clients: with a separate network for storage, "+
+			"neither slows the other", set.Network)
+	}
+	return setAddress(ctx, m, ip)
 }

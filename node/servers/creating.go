@@ -58,9 +58,9 @@ func (h *Handlers) checkWitness(ctx context.Context, r *apipb.CreateRequest, oth
 	case none || r.Share != "" || r.Quorum != "" && !onDisk:
 		return nil
 	}
-	members := []validate.Member{{Name: h.server.Opt.Name, Node: member.Asked{Service: member.LocalNode{NodeServiceHandler: h.Local}}}}
+	members := []validate.Member{{Name: h.server.Opt.Name, Node: askedNode{Service: localNode{NodeServiceHandler: h.Local}}}}
 	for _, o := range others {
-		members = append(members, validate.Member{Name: o.Name, Node: member.Asked{Service: o}})
+		members = append(members, validate.Member{Name: o.Name, Node: askedNode{Service: o}})
 	}
 	luns, err := validate.LUNs(ctx, members, r.Portals, r.Witness)
 	if err != nil {

@@ -57,7 +57,7 @@ func (h *Handlers) ClusterDestroy(
 	}
 	if s.Quorum.GetWitnessDisk() != "" || s.Quorum.GetWitnessShare() != "" {
 		tell.Say("quorum", "release the witness")
-		if err := m.SetQuorum(ctx, member.WitnessWish{Mode: string(quorum.NodeMajority)},
+		if err := setQuorum(ctx, m, witnessWish{Mode: string(quorum.NodeMajority)},
 			catalog.RequestedByAdministrator.With()); err != nil {
 			return err
 		}

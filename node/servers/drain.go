@@ -3,6 +3,7 @@ package servers
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -15,6 +16,7 @@ import (
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
+	"quorate/node/agent"
 	"quorate/node/localdb"
 	"quorate/node/member"
 )
@@ -41,7 +43,7 @@ func (h *Handlers) NodeDrain(
 		res.Plan = append(res.Plan,
 			&apipb.DrainItem{Name: l.Name, Kind: l.Kind, How: l.How, To: cluster.NodeName(s, l.To), Why: why.String(), CodedWhy: messagepb.Of(why)})
 	}
-	m.AskMovers(ctx, id, res.Plan)
+	askMovers(ctx, m, id, res.Plan)
 	for _, l := range res.Plan {
 		if l.How == cluster.LeaveNot && (l.Kind == "machine" || l.Kind == "group") {
 			l.Why, l.CodedWhy = messagepb.Split(cluster.ExplainHold(s, s.Groups[l.Name], force, l.CodedWhy.Text(l.Why)))
@@ -155,4 +157,51 @@ func (h *Handlers) Arm(ctx context.Context, _ *connect.Request[apipb.ArmRequest]
 	}
 	_, err = m.Propose(ctx, &pb.Command{Kind: &pb.Command_Arm{Arm: &pb.Arm{}}})
 	return connect.NewResponse(&apipb.ArmResponse{}), err
+}
+
+// moversAtOnce is how many VMs are checked concurrently against their target nodes.
+const moversAtOnce = 8
+
+// askMovers asks the node to be drained to check each planned migration against its target, and marks the VMs
+// that could not run there. If a check fails to run, the migration itself finds the problem.
+func askMovers(ctx context.Context, m *member.Member, from uint64, plan []*apipb.DrainItem) {
+	ask := m.Local.CheckMove
+	if from != m.ID.NodeID {
+		rem, done, err := m.RemoteTo(from)
+		if err != nil {
+			return
+		}
+		defer done()
+		ask = rem.CheckMove
+	}
+	ctx, cancel := context.WithTimeout(ctx, agent.FactsTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, moversAtOnce)
+	for _, l := range plan {
+		if l.How != cluster.LeaveLive {
+			continue
+		}
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			res, err := ask(ctx, connect.NewRequest(&apipb.MigrationCheckRequest{Vm: l.Name, To: l.To, FactsAlone: true}))
+			if err != nil {
+				return
+			}
+			var faults []message.Text
+			for _, f := range res.Msg.Findings {
+				if f.Severity == "error" {
+					faults = append(faults, f.CodedText.Text(f.Text))
+				}
+			}
+			if len(faults) > 0 {
+				why := message.Join(faults, "; ")
+				l.How = cluster.LeaveNot
+				l.Why, l.CodedWhy = why.String(), messagepb.Of(why)
+				l.To = ""
+			}
+		})
+	}
+	wg.Wait()
 }

@@ -2,6 +2,7 @@ package servers
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -155,7 +156,7 @@ func (h *Handlers) FenceTest(
 	answers := make([][]*apipb.PowerState, len(up))
 	var wg sync.WaitGroup
 	for i, from := range up {
-		wg.Go(func() { answers[i] = m.TestPowerFrom(ctx, s, from, req) })
+		wg.Go(func() { answers[i] = testPowerFrom(ctx, m, s, from, req) })
 	}
 	wg.Wait()
 	res := &apipb.FenceTestResponse{Results: slices.Concat(answers...)}
@@ -233,4 +234,32 @@ func endWaitForEviction(ctx context.Context, m *member.Member, id uint64) error 
 	cut.Reason, cut.CodedReason = messagepb.Split(catalog.FencedByAdministrator.With())
 	_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_PowerCut{PowerCut: cut}})
 	return err
+}
+
+// testPowerFrom asks a node to query the fence agents of other nodes. If that node does not respond, the test
+// fails for each of them.
+func testPowerFrom(ctx context.Context, m *member.Member, s *pb.State, from uint64, req *apipb.TestPowerRequest) []*apipb.PowerState {
+	// a node never fences itself
+	req = &apipb.TestPowerRequest{Nodes: slices.DeleteFunc(slices.Clone(req.Nodes), func(id uint64) bool { return id == from })}
+	if len(req.Nodes) == 0 {
+		return nil
+	}
+	ask := m.Local.TestPower
+	rem, done, err := m.RemoteTo(from)
+	if from != m.ID.NodeID && err == nil {
+		defer done()
+		ask = rem.TestPower
+	}
+	res, err := ask(ctx, connect.NewRequest(req))
+	if err == nil {
+		return res.Msg.Results
+	}
+	var out []*apipb.PowerState
+	for _, id := range req.Nodes {
+		out = append(out, &apipb.PowerState{
+			Node: cluster.NodeName(s, id), From: cluster.NodeName(s, from),
+			Error: fmt.Sprintf("%s did not respond: %v", cluster.NodeName(s, from), err),
+		})
+	}
+	return out
 }

@@ -3,6 +3,7 @@ package servers
 import (
 	"context"
 	"strings"
+	"sync"
 
 	"connectrpc.com/connect"
 
@@ -30,7 +31,7 @@ func (h *Handlers) QuorumForce(
 	case m.Standing().Stands() && m.Barrier(ctx) == nil:
 		return nil, connect.NewError(connect.CodeFailedPrecondition, catalog.ForceWithQuorum.Err())
 	}
-	reached, newer := m.Survivors(ctx)
+	reached, newer := survivorsOf(ctx, m)
 	if newer != "" {
 		return nil, rpcerr.Refused(catalog.NewerDatabaseElsewhere.Err(newer))
 	}
@@ -51,7 +52,7 @@ func (h *Handlers) QuorumForce(
 
 // earlierForceWarnings says what the shared storage shows of a force on another node.
 func earlierForceWarnings(ctx context.Context, m *member.Member) (warnings []string) {
-	stored, unread := m.StoredIncarnation(ctx)
+	stored, unread := StoredIncarnation(ctx, m)
 	if stored > m.Incarnation {
 		warnings = append(warnings, catalog.ForcedElsewhereBefore.With().String())
 	}
@@ -59,4 +60,32 @@ func earlierForceWarnings(ctx context.Context, m *member.Member) (warnings []str
 		warnings = append(warnings, catalog.ForceWithoutStorage.With(message.ListOf(unread, ", ")).String())
 	}
 	return warnings
+}
+
+// survivorsOf returns the other nodes that respond. newer names one whose copy of the database is ahead of this
+// node's.
+func survivorsOf(ctx context.Context, m *member.Member) (reached map[uint64]bool, newer string) {
+	reached = map[uint64]bool{}
+	own := m.Raft.Status().Applied
+	s := m.DB.Clone()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for id, n := range s.Nodes {
+		if id == m.ID.NodeID {
+			continue
+		}
+		wg.Go(func() {
+			st, err := StandingOf(ctx, m, id)
+			mu.Lock()
+			defer mu.Unlock()
+			if err == nil {
+				reached[id] = true
+			}
+			if err == nil && (st.Incarnation > m.Incarnation || st.Applied > own) {
+				newer = n.Name
+			}
+		})
+	}
+	wg.Wait()
+	return reached, newer
 }

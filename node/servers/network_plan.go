@@ -176,7 +176,7 @@ func (s NetworkPlanService) NetworkPlanApply(
 }
 
 func beginNetworkChange(ctx context.Context, m *member.Member, change *networks.Change, u *pb.Update) (*apipb.UpdateInfo, error) {
-	all, err := m.ToUpdate(nil)
+	all, err := toUpdate(m, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -172,7 +172,7 @@ func (r *restoring) volumes(ctx context.Context) {
 		return
 	}
 	if r.lacksDisks() { // adding disks requires every node to be up
-		if err := r.m.AddFormerDisks(ctx, r.saved.Disks); err != nil {
+		if err := addFormerDisks(ctx, r.m, r.saved.Disks); err != nil {
 			r.report("volumes", "discover disks", err)
 		}
 	}

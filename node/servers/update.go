@@ -3,6 +3,7 @@ package servers
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"connectrpc.com/connect"
 
@@ -55,7 +56,7 @@ func (h *Handlers) newUpdate(ctx context.Context, m *member.Member, r *apipb.Upd
 	} else if r.Packages {
 		u.Command = packages.UpgradeCommand(u.Restarts)
 	}
-	if u.Nodes, err = m.ToUpdate(r.Nodes); err != nil {
+	if u.Nodes, err = toUpdate(m, r.Nodes); err != nil {
 		return nil, err
 	}
 	hasFile := r.ImageUpload != "" || r.ImageUrl != ""
@@ -106,4 +107,31 @@ func (h *Handlers) UpdateCancel(
 		return nil, err
 	}
 	return connect.NewResponse(answer.Update(m.DB.Clone())), nil
+}
+
+// toUpdate returns the named nodes, or all nodes in update order. The leader comes late, so that leadership
+// changes only once, and the node serving the request comes last, so that it can keep reporting progress.
+func toUpdate(m *member.Member, names []string) (out []*pb.UpdateNode, err error) {
+	ids := make([]uint64, 0, len(names))
+	for _, name := range names {
+		id, err := m.NodeNamed(name)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id)
+	}
+	if len(names) == 0 {
+		m.DB.View(func(s *pb.State) {
+			for _, n := range cluster.SortedNodes(s) {
+				ids = append(ids, n.Id)
+			}
+		})
+		last := map[uint64]int{m.LeaderNode(): 1}
+		last[m.ID.NodeID] = 2
+		slices.SortStableFunc(ids, func(a, b uint64) int { return cmp.Compare(last[a], last[b]) })
+	}
+	for _, id := range ids {
+		out = append(out, &pb.UpdateNode{Node: id})
+	}
+	return out, nil
 }

@@ -2,6 +2,8 @@ package servers
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"connectrpc.com/connect"
 
@@ -10,6 +12,10 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/rules/depend"
+	"quorate/internal/catalog"
+	"quorate/internal/input/quantity"
+	"quorate/internal/rpcerr"
+	"quorate/node/member"
 	"quorate/node/storage"
 )
 
@@ -21,7 +27,7 @@ func (h *Handlers) VirtualNetworkSet(
 	if err != nil {
 		return nil, err
 	}
-	set, err := m.VirtualNetworkChange(r.Msg)
+	set, err := virtualNetworkChange(m, r.Msg)
 	if err != nil {
 		return nil, err
 	}
@@ -65,4 +71,40 @@ func (h *Handlers) VirtualNetworkRemove(
 		return nil, err
 	}
 	return connect.NewResponse(&apipb.VirtualNetworkRemoveResponse{}), nil
+}
+
+// missingNetworks describes the virtual networks that a newly added node lacks.
+func missingNetworks(m *member.Member, name string) (out []string) {
+	m.DB.View(func(s *pb.State) {
+		for _, v := range answer.VirtualNetworks(s) {
+			for _, n := range v.Nodes {
+				if n.Node == name && n.Lacks != "" {
+					out = append(out, n.Lacks)
+				}
+			}
+		}
+	})
+	return out
+}
+
+// virtualNetworkChange translates a request into the command that creates or changes a virtual network.
+func virtualNetworkChange(m *member.Member, r *apipb.VirtualNetworkSetRequest) (*pb.VirtualNetworkSet, error) {
+	set := &pb.VirtualNetworkSet{Name: r.Name, Add: r.Add, Bridge: r.Bridge, Nodes: map[uint64]string{}, Vlan: r.Vlan}
+	for _, name := range slices.Sorted(maps.Keys(r.Nodes)) {
+		id, err := m.NodeNamed(name)
+		if err != nil {
+			return nil, err
+		}
+		set.Nodes[id] = r.Nodes[name]
+	}
+	if r.Trunk != nil {
+		set.Trunk = &pb.VlanList{}
+	}
+	if r.GetTrunk() != "" {
+		var err error
+		if set.Trunk.Ids, err = quantity.VLANs(r.GetTrunk()); err != nil {
+			return nil, rpcerr.Invalid(catalog.TrunkInvalid.Err(err))
+		}
+	}
+	return set, nil
 }

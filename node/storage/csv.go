@@ -16,12 +16,14 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
+	"quorate/csv/volume"
 	"quorate/internal/catalog"
 	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 	"quorate/node/agent"
 	"quorate/node/localdb"
 	"quorate/node/member"
+	"quorate/node/member/vacate"
 	"quorate/node/noded/keeperpb"
 )
 
@@ -60,9 +62,9 @@ func AddVolume(ctx context.Context, m *member.Member, r *apipb.CsvAddRequest) (_
 				return nil, err
 			}
 		}
-		name, err := m.AddDirectory(ctx, r)
+		name, err := addDirectory(ctx, m, r)
 		if err == nil {
-			err = m.UntilMounted(ctx, name)
+			err = untilMounted(ctx, m, name)
 		}
 		if err != nil {
 			return nil, err
@@ -97,9 +99,9 @@ func AddVolume(ctx context.Context, m *member.Member, r *apipb.CsvAddRequest) (_
 	defer func() { end(used) }()
 	epoch := uint64(0)
 	if r.Keep {
-		name, epoch, err = m.AdoptVolume(ctx, d, r)
+		name, epoch, err = adoptVolume(ctx, m, d, r)
 	} else {
-		err = m.Format(ctx, d, name, r.Force)
+		err = formatVolume(ctx, m, d, name, r.Force)
 	}
 	if err != nil {
 		return nil, err
@@ -111,7 +113,7 @@ func AddVolume(ctx context.Context, m *member.Member, r *apipb.CsvAddRequest) (_
 	if err != nil {
 		return nil, err
 	}
-	if err := m.UntilMounted(ctx, name); err != nil {
+	if err := untilMounted(ctx, m, name); err != nil {
 		return nil, err
 	}
 	s = m.DB.Clone()
@@ -213,7 +215,7 @@ func (h *Handlers) CheckVolume(
 	})
 	var found *keeperpb.CheckResponse
 	if closed != nil {
-		found, err = m.CheckClosed(ctx, closed, r.Msg.Repair)
+		found, err = checkClosed(ctx, m, closed, r.Msg.Repair)
 	} else {
 		var res *connect.Response[keeperpb.CheckResponse]
 		check := &keeperpb.CheckRequest{Volume: r.Msg.Volume, Repair: r.Msg.Repair}
@@ -269,4 +271,45 @@ func (h *Handlers) CsvMove(
 	}
 	s := m.DB.Clone()
 	return connect.NewResponse(&apipb.CsvMoveResponse{Volume: answer.Volume(s, s.Volumes[name])}), nil
+}
+
+// volumeTimeout is the timeout for a new volume to be mounted on every node.
+const volumeTimeout = 60 * time.Second
+
+// formatVolume creates an empty volume on a disk.
+func formatVolume(ctx context.Context, m *member.Member, d *pb.Disk, name string, force bool) error {
+	if err := volume.CheckSize(d.Size); err != nil {
+		return catalog.DirectoryUnfitForVolume.Err(d.Name, err)
+	}
+	if err := m.Vacate(ctx, d, force, vacate.LoseContent); connect.CodeOf(err) == connect.CodeFailedPrecondition {
+		return rpcerr.Refused(catalog.KeepVolumeAdvice.Err(agent.Plain(err)))
+	} else if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, volumeTimeout)
+	defer cancel()
+	_, err := m.Server.Keeper().Format(ctx, connect.NewRequest(&keeperpb.FormatRequest{
+		Lun: m.Agent.Lun(cluster.DiskURL(d, m.ID.NodeID)), Volume: name, ClusterId: m.ID.ClusterID, Force: force,
+	}))
+	if connect.CodeOf(err) == connect.CodeAlreadyExists {
+		return rpcerr.Refused(catalog.KeepVolumeAdvice.Err(agent.Plain(err)))
+	}
+	return err
+}
+
+// adoptVolume imports the existing volume on a disk, and returns its name and its first coordination epoch.
+func adoptVolume(ctx context.Context, m *member.Member, d *pb.Disk, q *apipb.CsvAddRequest) (string, uint64, error) {
+	key := uint64(0)
+	m.DB.View(func(s *pb.State) {
+		key = cluster.Key(cluster.KeyTag(s.Cluster.Id), m.ID.NodeID, s.Nodes[m.ID.NodeID].GetEpoch())
+	})
+	ctx, cancel := context.WithTimeout(ctx, volumeTimeout)
+	defer cancel()
+	res, err := m.Server.Keeper().Adopt(ctx, connect.NewRequest(&keeperpb.AdoptRequest{
+		Lun: m.Agent.Lun(cluster.DiskURL(d, m.ID.NodeID)), Volume: q.Name, ClusterId: m.ID.ClusterID, Force: q.Force, Key: key,
+	}))
+	if err != nil {
+		return "", 0, err
+	}
+	return res.Msg.Volume, res.Msg.Epoch + 1, nil
 }

@@ -25,7 +25,7 @@ func TestRefusedVolumeLeavesDiskIntact(t *testing.T) {
 		}
 	}
 	d := &pb.Disk{Id: "naa.1", Name: "Cluster Disk 1", Size: volume.MaxLargeSize + volume.BlockSize}
-	if err := (&member.Member{Agent: &agent.Agent{}}).Format(t.Context(), d, "Volume1", true); err == nil ||
+	if err := formatVolume(t.Context(), (&member.Member{Agent: &agent.Agent{}}), d, "Volume1", true); err == nil ||
 		!strings.Contains(err.Error(), "Cluster Disk 1 cannot be a volume") {
 		t.Errorf("Format of an oversized disk = %v, want an error that it cannot be a volume", err)
 	}

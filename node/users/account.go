@@ -212,7 +212,7 @@ func (h *Handlers) Login(ctx context.Context, r *connect.Request[apipb.LoginRequ
 		return nil, connect.NewError(connect.CodePermissionDenied,
 			catalog.RoleNeedsSecondFactor.Err())
 	}
-	cert, err := m.AddCertificate(ctx, r.Msg.SigningRequest,
+	cert, err := addCertificate(ctx, m, r.Msg.SigningRequest,
 		&pb.Administrator{User: user.User, Role: pb.UserRole_USER_ROLE_NONE, AccountStamp: user.Stamp})
 	if err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ func (h *Handlers) accessFile(ctx context.Context, user *pb.Administrator) (*con
 	if err != nil {
 		return nil, err
 	}
-	cert, err := m.AddCertificate(ctx, csr, user)
+	cert, err := addCertificate(ctx, m, csr, user)
 	if err != nil {
 		return nil, err
 	}

@@ -85,7 +85,7 @@ func (c *cloning) Plan(ctx context.Context, to provision.Target) (provision.Plan
 	if c.clone.Seed, err = provisioner.SeedOfClone(c.request, settings, format); err != nil {
 		return provision.Plan{}, err
 	}
-	if err := m.FlattenFor(ctx, &c.clone, name, c.request.Checkpoint); err != nil {
+	if err := flattenFor(ctx, m, &c.clone, name, c.request.Checkpoint); err != nil {
 		return provision.Plan{}, err
 	}
 	demand := quota.Demand{Machine: to.Name, Tags: settings.Tags, Size: quota.SizeOf(settings)}

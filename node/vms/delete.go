@@ -3,6 +3,10 @@ package vms
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
 
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
@@ -16,6 +20,7 @@ import (
 	"quorate/internal/rpcerr"
 	"quorate/node/member"
 	"quorate/node/provision/provisioner"
+	"quorate/resources/vm"
 )
 
 // VmDelete implements the service. The VM is removed from the cluster first, so a crash leaves either a VM
@@ -62,7 +67,7 @@ func toDelete(ctx context.Context, m *member.Member, r *connect.Request[apipb.Vm
 	} else if mc != nil {
 		return nil, rpcerr.Refused(catalog.ProcessRemains.Err(name, m.Server.Opt.Name))
 	}
-	if res, err = m.ToDelete(name, m.Agent.Folder(volume, name)); err != nil {
+	if res, err = filesToDelete(m, name, m.Agent.Folder(volume, name)); err != nil {
 		return nil, err
 	}
 	if err := m.Agent.PrepareTrash(volume); err != nil {
@@ -92,7 +97,7 @@ func (h *Handlers) deleteVM(
 		}
 	}
 	old := member.PlaceOf(folder)
-	if res.Trash, err = m.DeleteMachine(folder, entry); err != nil {
+	if res.Trash, err = deleteMachine(m, folder, entry); err != nil {
 		return nil, err
 	}
 	if err := m.DiscardAnnexed(old); err != nil {
@@ -114,4 +119,35 @@ func checkOff(g *pb.Group) error {
 		return catalog.StopVMFirst.Err(g.Name)
 	}
 	return nil
+}
+
+// filesToDelete describes what would be deleted with the VM in folder. It refuses to delete files that another VM
+// uses.
+func filesToDelete(m *member.Member, name, folder string) (*apipb.VmDeleteResponse, error) {
+	if path, user := m.UsedByOthers(name, folder); path != "" {
+		return nil, rpcerr.Refused(catalog.UsedPathWouldBeDeleted.Err(user, path, name))
+	}
+	place := vm.Place{Folder: folder}
+	settings, err := vm.Load(folder)
+	if err == nil {
+		place.Settings = settings
+	} else if errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	} // if the settings cannot be read, all files are listed as foreign
+	if err := m.ReachesDisks(place); err != nil {
+		return nil, err
+	}
+	out := &apipb.VmDeleteResponse{Folder: filepath.Clean(folder), Stays: place.DisksElsewhere()}
+	if len(place.Annexed()) > 0 {
+		users, _ := m.Agent.MediaUsers()
+		out.Stays = slices.DeleteFunc(out.Stays, func(path string) bool {
+			own := vm.IsAnnexed(folder, path) && len(users[path]) <= 1
+			if own {
+				out.Disks = append(out.Disks, path)
+			}
+			return own
+		})
+	}
+	out.Foreign, err = place.Foreign()
+	return out, err
 }

@@ -4,16 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"time"
 	"uuid"
 
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
 
 	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
+	"quorate/internal/rpcerr"
 	"quorate/node/agent"
 	"quorate/node/member"
 	"quorate/node/storage"
@@ -48,7 +52,7 @@ func ListMedia(m *member.Member) *apipb.MediaListResponse {
 		}
 	}
 	for _, p := range m.Agent.MediaPlaces() {
-		m.Clean(p)
+		cleanUploads(m, p)
 		list, err := p.List()
 		if err != nil {
 			res.Notes = append(res.Notes, err.Error())
@@ -77,7 +81,7 @@ func (h *Handlers) MediaRemove(
 		return nil, err
 	}
 	if err := place.Remove(one.Name); err != nil {
-		return nil, member.MediaError(err)
+		return nil, mediaError(err)
 	}
 	m.Log.Info("image removed", zap.String("path", info.Path))
 	return connect.NewResponse(&apipb.MediaRemoveResponse{Medium: info}), nil
@@ -96,7 +100,7 @@ func (h *Handlers) MediaAdd(
 		return nil, errors.Join(s.Err(), catalog.NothingSent.Err())
 	}
 	start := s.Msg().Start
-	place, up, err := m.BeginMedium(start)
+	place, up, err := beginMedium(m, start)
 	if err != nil {
 		return nil, err
 	}
@@ -112,13 +116,13 @@ func (h *Handlers) MediaAdd(
 		return nil
 	})
 	if err == nil {
-		err = m.Replaceable(place, start) // a VM may have started using the image meanwhile
+		err = checkReplaceable(m, place, start) // a VM may have started using the image meanwhile
 	}
 	if err != nil {
-		return nil, errors.Join(member.MediaError(err), up.Abort())
+		return nil, errors.Join(mediaError(err), up.Abort())
 	}
 	if err := up.Commit(end.Size, end.Sha256); err != nil {
-		return nil, member.MediaError(err)
+		return nil, mediaError(err)
 	}
 	one, err := place.Stat(start.Name)
 	if err != nil {
@@ -147,4 +151,79 @@ func receiveMedium(s *connect.ClientStream[apipb.MediaAddRequest], up *media.Upl
 			return nil, errors.Join(s.Err(), catalog.UploadIncomplete.Err())
 		}
 	}
+}
+
+// mediaError adds RPC codes to the errors of the media store.
+func mediaError(err error) error {
+	switch {
+	case errors.Is(err, media.ErrBadName):
+		return connect.NewError(connect.CodeInvalidArgument, err)
+	case errors.Is(err, media.ErrExists):
+		return rpcerr.Refused(catalog.ImageExists.Err(err))
+	case errors.Is(err, media.ErrInUse), errors.Is(err, media.ErrNoRoom):
+		return connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	return err
+}
+
+// placeFor returns where a new image is stored: on the named volume, in the node's local directory, or on the
+// only volume.
+func placeFor(m *member.Member, volume string) (agent.MediaPlace, error) {
+	if own, is := m.Server.OwnMedia(); is && volume == "" {
+		if err := m.CheckDirectory(m.Server.Opt.MediaDir); err != nil {
+			return own, connect.NewError(connect.CodeFailedPrecondition, err)
+		}
+		return own, nil
+	}
+	var err error
+	m.Agent.ViewAfterHandovers(func(s *pb.State) {
+		if volume, err = member.VolumeFor(s, volume); err == nil {
+			err = agent.NotDirect(volume, s.Volumes[volume].Status[m.ID.NodeID].GetState())
+		}
+	})
+	if err != nil {
+		return agent.MediaPlace{}, err
+	}
+	place := m.Agent.MediaOn(volume)
+	return place, place.Make()
+}
+
+// beginMedium starts the upload of an image.
+func beginMedium(m *member.Member, start *apipb.MediumStart) (agent.MediaPlace, *media.Upload, error) {
+	place, err := prepareUpload(m, start)
+	if err != nil {
+		return place, nil, err
+	}
+	up, err := place.Begin(start.Name, start.Size, start.Replace)
+	return place, up, mediaError(err)
+}
+
+// prepareUpload normalizes the name of an image, and returns the directory for it.
+func prepareUpload(m *member.Member, start *apipb.MediumStart) (agent.MediaPlace, error) {
+	if start == nil || start.Size < 0 {
+		return agent.MediaPlace{}, connect.NewError(connect.CodeInvalidArgument, catalog.UploadWithoutDescription.Err())
+	}
+	var err error
+	if start.Name, err = media.NameOf(start.Name); err != nil {
+		return agent.MediaPlace{}, mediaError(err)
+	}
+	place, err := placeFor(m, start.Volume)
+	if err != nil {
+		return place, err
+	}
+	cleanUploads(m, place)
+	return place, checkReplaceable(m, place, start)
+}
+
+// cleanUploads removes the remains of uploads that a crash interrupted.
+func cleanUploads(m *member.Member, p agent.MediaPlace) {
+	m.Agent.ReportJob("removing unfinished uploads from "+p.Folder, "", m.Agent.Uploads.Clean(p.Store, time.Now()))
+}
+
+// checkReplaceable refuses to replace an image that a VM uses.
+func checkReplaceable(m *member.Member, place agent.MediaPlace, start *apipb.MediumStart) error {
+	if _, err := place.Stat(start.Name); errors.Is(err, fs.ErrNotExist) || !start.Replace {
+		return nil // Begin refuses an existing file
+	}
+	return m.Agent.Unused(filepath.Join(place.Folder, start.Name))
 }

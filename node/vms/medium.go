@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"connectrpc.com/connect"
+	"go.uber.org/zap"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
@@ -13,6 +14,8 @@ import (
 	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 	"quorate/node/agent"
+	"quorate/node/member"
+	"quorate/resources/vm"
 )
 
 // VmMedium implements the service. The VM's node makes the change.
@@ -68,7 +71,7 @@ func (h *Handlers) VmMedium(
 		if err != nil {
 			return connect.NewError(connect.CodeFailedPrecondition, err)
 		}
-		res.Running, err = m.ChangeMedium(ctx, name, folder, iso, r.Msg.Force)
+		res.Running, err = changeMedium(ctx, m, name, folder, iso, r.Msg.Force)
 		return err
 	})
 	return connect.NewResponse(res), err
@@ -84,4 +87,30 @@ func mediumMayChange(s *pb.State, name string) error {
 		return catalog.CdOfSavedVM.Err(name)
 	}
 	return nil
+}
+
+// changeMedium changes the ISO image in the CD drive of a VM on this node. It changes the settings first, so
+// that the VM never restarts with the ejected image, and then the running VM. Other actions on the VM are
+// excluded meanwhile, because a migration would carry the old image along.
+func changeMedium(ctx context.Context, m *member.Member, name, folder, iso string, force bool) (running bool, err error) {
+	release, err := takeLanes(ctx, m, name)
+	if err != nil {
+		return false, err
+	}
+	defer release()
+	mc, err := m.RunningMachine(ctx, name)
+	if err != nil {
+		return false, err
+	}
+	if err := vm.SetMedium(folder, iso); err != nil {
+		return false, connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	if mc == nil {
+		return false, nil
+	}
+	if err := mc.ChangeMedium(ctx, iso, force); err != nil {
+		return true, rpcerr.Refused(catalog.ChangeAtNextStart.Err(name, err))
+	}
+	m.Log.Info("ISO image changed", zap.String("machine", name), zap.String("medium", iso))
+	return true, nil
 }

@@ -3,8 +3,10 @@ package vms
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"connectrpc.com/connect"
 
@@ -40,7 +42,7 @@ func (h *Handlers) MigrationList(
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	ups, silent := m.AllMoves(ctx)
+	ups, silent := allMoves(ctx, m)
 	res := &apipb.MigrationListResponse{}
 	m.DB.View(func(s *pb.State) {
 		for _, q := range cluster.MigrationQueue(s) {
@@ -50,7 +52,7 @@ func (h *Handlers) MigrationList(
 			case up != nil && !up.Done && q.Waits == "": // a queued migration only has its target prepared
 				up.Priority = q.Migration.Priority
 			default:
-				up = member.Waiting(s, q)
+				up = queuedUpdate(s, q)
 				if up.Waits == "" {
 					up.Phase = migration.PhasePrepare.String()
 					up.Note, up.CodedNote = silent[q.Migration.From], nil
@@ -200,4 +202,58 @@ func (h *Handlers) StorageProgress(
 	}
 	done, total := m.Agent.Storage.Progress(r.Msg.Name, r.Msg.Move)
 	return connect.NewResponse(&apipb.StorageProgressResponse{Copied: done, Total: total}), nil
+}
+
+// queuedMove returns the status of a queued migration, or nil if the migration is not queued.
+func queuedMove(m *member.Member, id uint64, name string) (up *apipb.MigrationUpdate) {
+	m.DB.View(func(s *pb.State) {
+		if mig := s.Groups[name].GetMigration(); mig.GetId() != id {
+			return
+		}
+		for _, q := range cluster.MigrationQueue(s) {
+			if q.Group == name && q.Waits != "" {
+				up = queuedUpdate(s, q)
+			}
+		}
+	})
+	return up
+}
+
+// queuedUpdate returns the status of a queued migration, including what it waits for.
+func queuedUpdate(s *pb.State, q cluster.Queued) *apipb.MigrationUpdate {
+	mig := q.Migration
+	waits := q.CodedWaits.Or(q.Waits)
+	return &apipb.MigrationUpdate{
+		Id: mig.Id, Vm: q.Group, From: cluster.NodeName(s, mig.From), To: cluster.NodeName(s, mig.To), Phase: "queued", Waits: waits.String(),
+		CodedWaits: messagepb.Of(waits),
+		Priority:   mig.Priority, AtMs: mig.StartedMs, ExpectedMs: -1,
+	}
+}
+
+// allMoves asks all nodes for their current and past outgoing migrations. silent holds the error of each node
+// that did not respond.
+func allMoves(ctx context.Context, m *member.Member) (ups map[uint64]*apipb.MigrationUpdate, silent map[uint64]string) {
+	var nodes []*pb.Node
+	m.DB.View(func(s *pb.State) { nodes = cluster.SortedNodes(s) })
+	ups, silent = map[uint64]*apipb.MigrationUpdate{}, map[uint64]string{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, n := range nodes {
+		if !cluster.Responds(n) {
+			continue
+		}
+		wg.Go(func() {
+			list, err := movesAt(ctx, m, n.Id, 0)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				silent[n.Id] = fmt.Sprintf("%s does not report its state: %v", n.Name, err)
+			}
+			for _, up := range list {
+				ups[up.Id] = up
+			}
+		})
+	}
+	wg.Wait()
+	return ups, silent
 }

@@ -22,7 +22,7 @@ func (h *Handlers) QuickMigrate(
 	if err := m.Barrier(ctx); err != nil {
 		return err
 	}
-	to, from, err := m.MoveTarget(r.Msg.Vm, r.Msg.To)
+	to, from, err := moveTarget(m, r.Msg.Vm, r.Msg.To)
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (h *Handlers) QuickMigrate(
 	for {
 		up := q.Look()
 		if up.Phase == agent.QuickSave { // only the source knows the progress of the save
-			if there, err := m.MovesOf(ctx, from, q.Move); err == nil {
+			if there, err := movesOf(ctx, m, from, q.Move); err == nil {
 				up.Bytes, up.Rate = there.Bytes, there.Rate
 			}
 		}

@@ -2,6 +2,8 @@ package vms
 
 import (
 	"context"
+	"maps"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -46,7 +48,7 @@ func (h *Handlers) GroupMove(
 		return nil, connect.NewError(connect.CodeFailedPrecondition,
 			catalog.ClusterAddressNotMovable.Err())
 	}
-	to, _, err := m.MoveTarget(r.Msg.Name, r.Msg.To)
+	to, _, err := moveTarget(m, r.Msg.Name, r.Msg.To)
 	if err != nil {
 		return nil, err
 	}
@@ -85,20 +87,20 @@ func (h *Handlers) ResourceSet(
 	if err != nil {
 		return nil, err
 	}
-	if err := m.ReadResource(r.Msg); err != nil {
+	if err := readResource(m, r.Msg); err != nil {
 		return nil, rpcerr.Invalid(catalog.WithCause.Err(r.Msg.Name, err))
 	}
-	if err := m.ForAHost(r.Msg.Settings["ip"]); err != nil {
+	if err := forAHost(m, r.Msg.Settings["ip"]); err != nil {
 		return nil, err
 	}
 	set := ResourceCommand(r.Msg)
 	if _, _, _, err := name.ParseKey(r.Msg.Settings["key"]); err != nil && r.Msg.Type == resources.TypeName {
 		return nil, rpcerr.Invalid(catalog.WithCause.Err(r.Msg.Name, err))
 	}
-	if err := m.CheckAgent(ctx, set); err != nil {
+	if err := checkAgent(ctx, m, set); err != nil {
 		return nil, rpcerr.Invalid(catalog.WithCause.Err(r.Msg.Name, err))
 	}
-	notes, err := m.CheckUnit(ctx, set)
+	notes, err := checkUnit(ctx, m, set)
 	if err != nil {
 		return nil, rpcerr.Refused(catalog.WithCause.Err(r.Msg.Name, err))
 	}
@@ -119,9 +121,9 @@ func (h *Handlers) ResourceSet(
 		return nil, err
 	}
 	begins := false
-	m.DB.View(func(s *pb.State) { begins = member.AboutToStart(s.Groups[r.Msg.Group], before, r.Msg.Name, time.Now()) })
+	m.DB.View(func(s *pb.State) { begins = aboutToStart(s.Groups[r.Msg.Group], before, r.Msg.Name, time.Now()) })
 	if begins && r.Msg.Wait {
-		if err := m.AwaitResource(ctx, r.Msg.Group, r.Msg.Name); err != nil {
+		if err := awaitResource(ctx, m, r.Msg.Group, r.Msg.Name); err != nil {
 			return nil, withNotes(err, notes)
 		}
 	}
@@ -186,4 +188,53 @@ func (h *Handlers) ResourceRemove(
 		return nil, err
 	}
 	return connect.NewResponse(&apipb.ResourceRemoveResponse{}), m.ClearLUNs(ctx, r.Msg.Group, gone)
+}
+
+// forAHost refuses a group address that is not a valid host address on its network. Text that is not an
+// address is left for the database to refuse.
+func forAHost(m *member.Member, text string) (err error) {
+	ip, bad := netip.ParseAddr(text)
+	m.DB.View(func(s *pb.State) {
+		for _, n := range s.Networks {
+			if why := member.Reserved(n.Subnet, ip); bad == nil && !why.IsZero() {
+				err = rpcerr.Invalid(catalog.ResourceIPReserved.Err(ip, why))
+			}
+		}
+	})
+	return err
+}
+
+// agentTimeout is the timeout for an OCF agent to list its parameters.
+const agentTimeout = 10 * time.Second
+
+// ResourceAfter returns a resource as it will be after a command, or nil if the database would refuse the
+// settings.
+func ResourceAfter(m *member.Member, set *pb.ResourceSet) *pb.Resource {
+	next := &pb.Resource{Name: set.Resource.Name, Type: set.Resource.Type, Settings: map[string]string{}}
+	m.DB.View(func(s *pb.State) {
+		for _, have := range s.Groups[set.Group].GetResources() {
+			if have.Name == next.Name {
+				next.Type = have.Type
+				maps.Copy(next.Settings, have.Settings)
+			}
+		}
+	})
+	maps.Copy(next.Settings, set.Resource.Settings)
+	maps.DeleteFunc(next.Settings, func(_, value string) bool { return value == "" })
+	if typ, err := resources.TypeNamed(next.Type); err != nil || typ.CheckSettings(next.Settings) != nil {
+		return nil
+	}
+	return next
+}
+
+// checkAgent refuses parameters that an OCF agent does not have, if the agent is installed on this node.
+// Other errors are left to the database.
+func checkAgent(ctx context.Context, m *member.Member, set *pb.ResourceSet) error {
+	next := ResourceAfter(m, set)
+	if next == nil || next.Type != resources.TypeOCF || m.Agent.Roles.Err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
+	defer cancel()
+	return agent.OcfAgent(m.Agent.Roles.Host, set.Group, next).Validate(ctx)
 }

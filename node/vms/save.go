@@ -2,13 +2,20 @@ package vms
 
 import (
 	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
+	"quorate/node/member"
+	"quorate/resources/vm"
 )
 
 // VmSave implements the service.
@@ -73,11 +80,11 @@ func (h *Handlers) VmMove(ctx context.Context, r *connect.Request[apipb.VmMoveRe
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	to, _, err := m.MoveTarget(r.Msg.Name, r.Msg.To)
+	to, _, err := moveTarget(m, r.Msg.Name, r.Msg.To)
 	if err != nil {
 		return nil, err
 	}
-	if err := m.SuitsOff(ctx, r.Msg.Name, to); err != nil {
+	if err := suitsOff(ctx, m, r.Msg.Name, to); err != nil {
 		return nil, err
 	}
 	if err := m.MoveOff(ctx, r.Msg.Name, to); err != nil {
@@ -85,4 +92,56 @@ func (h *Handlers) VmMove(ctx context.Context, r *connect.Request[apipb.VmMoveRe
 	}
 	g, err := m.GroupInfo(r.Msg.Name)
 	return connect.NewResponse(&apipb.VmMoveResponse{Group: g}), err
+}
+
+// suitsOff returns an error if a stopped or saved VM cannot run on a node.
+func suitsOff(ctx context.Context, m *member.Member, name string, to uint64) error {
+	var volume, folder, there string
+	var by *pb.SavedBy
+	m.DB.View(func(s *pb.State) {
+		g := s.Groups[name]
+		volume = g.GetVolume()
+		folder = g.GetFolder()
+		there = cluster.NodeName(s, to)
+		by = g.GetSaved().GetBy()
+	})
+	var bad []string
+	var err error
+	if by != nil {
+		bad, err = m.Agent.Unsuited(ctx, name, volume, by, to)
+	} else {
+		var settings vm.Settings
+		if settings, err = vm.Load(filepath.Join(m.Server.Opt.StorageDir, volume, folder)); errors.Is(err, os.ErrNotExist) {
+			return nil // not mounted on this node: the start will report any problem
+		}
+		if err == nil {
+			bad, err = missingForStart(ctx, m, settings, volume, to)
+		}
+	}
+	switch {
+	case err != nil:
+		return catalog.NodeUnchecked.Err(there, name, err)
+	case len(bad) > 0:
+		return connect.NewError(connect.CodeFailedPrecondition, errors.New(strings.Join(bad, "; ")))
+	}
+	return nil
+}
+
+// missingForStart lists what a node lacks to boot a VM.
+func missingForStart(ctx context.Context, m *member.Member, s vm.Settings, volume string, to uint64) (bad []string, err error) {
+	by := &pb.SavedBy{MachineType: s.MachineType} // a fresh boot does not need hardware like the previous node's
+	for _, n := range s.Networks {
+		by.Networks = append(by.Networks, n.Name)
+	}
+	f, err := m.Agent.FactsAt(ctx, to, &apipb.MigrationFactsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	by.Node = f.Name
+	by.Kvm = f.Kvm
+	by.CpuVendor = f.CpuVendor
+	by.CpuFamily = f.CpuFamily
+	by.CpuModelNumber = f.CpuModelNumber
+	by.QemuVersion = f.QemuVersion
+	return m.Agent.Unsuited(ctx, s.Name, volume, by, to)
 }

@@ -64,7 +64,7 @@ func askOwner(ctx context.Context, m *member.Member, owner uint64, r *apipb.VmSh
 		ctx, cancel = context.WithTimeout(ctx, ownerTimeout)
 		defer cancel()
 	}
-	there, err := m.ShowThere(ctx, owner, r)
+	there, err := showThere(ctx, m, owner, r)
 	switch {
 	case err == nil:
 		res.Console, res.Waits = there.Msg.Console, there.Msg.Waits

@@ -3,10 +3,13 @@ package vms
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
+	"go.uber.org/zap"
 
 	"quorate/cluster"
 	"quorate/cluster/access"
@@ -15,7 +18,11 @@ import (
 	"quorate/host/files/trash"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
+	"quorate/internal/rpcerr"
+	"quorate/node/agent/checkpoint"
 	"quorate/node/member"
+	"quorate/resources"
+	"quorate/resources/vm"
 )
 
 // TrashList implements the service.
@@ -45,7 +52,7 @@ func (h *Handlers) TrashEmpty(
 		if ids := r.Msg.Entries; len(ids) > 0 {
 			for _, id := range ids {
 				if !slices.ContainsFunc(all, func(t member.Trashed) bool { return strings.EqualFold(t.ID, id) }) {
-					return nil, member.NoTrashEntry(id, unreadable)
+					return nil, noTrashEntry(id, unreadable)
 				}
 			}
 			all, unreadable = slices.DeleteFunc(all, func(t member.Trashed) bool {
@@ -95,5 +102,106 @@ func (h *Handlers) TrashSet(
 func (h *Handlers) CheckpointRevertCheck(
 	ctx context.Context, r *connect.Request[apipb.CheckpointRevertRequest],
 ) (*connect.Response[apipb.CheckpointRevertCheckResponse], error) {
-	return h.member.Respond(func(m *member.Member) (*apipb.CheckpointRevertCheckResponse, error) { return m.CheckRevert(ctx, r.Msg) })
+	return h.member.Respond(func(m *member.Member) (*apipb.CheckpointRevertCheckResponse, error) {
+		return CheckRevert(ctx, m, r.Msg)
+	})
+}
+
+// findTrashed returns the entry with an ID, or the only entry of a VM.
+func findTrashed(ctx context.Context, m *member.Member, named, volume string) (member.Trashed, error) {
+	all, unreadable, err := m.ListTrash(ctx, volume)
+	if err != nil {
+		return member.Trashed{}, err
+	}
+	named = strings.TrimSpace(named)
+	found := slices.DeleteFunc(slices.Clone(all), func(t member.Trashed) bool { return !strings.EqualFold(t.ID, named) })
+	if len(found) == 0 && named != "" {
+		found = slices.DeleteFunc(all, func(t member.Trashed) bool { return t.WithMachine || !resources.SameLabel(t.Machine, named) })
+	}
+	switch len(found) {
+	case 1:
+		return found[0], nil
+	case 0:
+		return member.Trashed{}, noTrashEntry(named, unreadable)
+	}
+	var choices []message.Text
+	for _, t := range found {
+		choices = append(choices, catalog.TrashChoice.With(t.ID, t.Entry, t.Volume))
+	}
+	return member.Trashed{}, rpcerr.Invalid(catalog.TrashEntryAmbiguous.Err(named, message.Join(choices, ", ")))
+}
+
+// noTrashEntry is the error for an entry that ListTrash did not find.
+func noTrashEntry(named string, unreadable []message.Text) error {
+	text := catalog.NoSuchTrashEntry.With(named)
+	return connect.NewError(connect.CodeNotFound, message.Join(append([]message.Text{text}, unreadable...), "; ").Err())
+}
+
+// deleteMachine moves the directory of a VM that has left the cluster to the trash, or deletes it. It returns
+// the ID of the trash entry, if any.
+func deleteMachine(m *member.Member, folder string, e trash.Entry) (id string, err error) {
+	volume := filepath.Base(filepath.Dir(folder))
+	if info, err := os.Lstat(folder); err != nil || !info.IsDir() {
+		return "", vm.Delete(folder) // Delete reports the problem
+	}
+	if id, err = m.Agent.Discard(volume, e, trash.Move(folder)); id == "" && err == nil {
+		return "", vm.Delete(folder)
+	}
+	return m.Agent.KeptInTrash(volume, id), err
+}
+
+// checkpointsNow returns the checkpoints of a VM, or nil.
+func checkpointsNow(ctx context.Context, m *member.Member, name string) *pb.Checkpoints {
+	g, _ := withCheckpoints(ctx, m, name)
+	return g.GetCheckpoints()
+}
+
+// dropReverted deletes the trash entries that are based on just-deleted checkpoints of a VM, because the
+// merge changes the layers below those entries. had holds the checkpoints before the deletion.
+func dropReverted(ctx context.Context, m *member.Member, name string, had *pb.Checkpoints) (ids []string) {
+	g, err := clusteredVM(m, name)
+	if err != nil {
+		return nil
+	}
+	all, _, _ := m.ListTrash(ctx, "") // an entry that is missed here is refused by TrashRestore, and expires
+	all = slices.DeleteFunc(all, func(t member.Trashed) bool {
+		return t.Kind != trash.Reverted || checkpoint.BaseOf(had, t.Entry) == nil || checkpoint.BaseOf(g.Checkpoints, t.Entry) != nil
+	})
+	if len(all) == 0 {
+		return nil
+	}
+	settings, _ := vm.Load(m.Agent.Folder(g.Volume, g.Folder))
+	for _, t := range all {
+		// A copy of the VM's directory has the same checkpoints.
+		if strings.EqualFold(t.UUID, settings.UUID) && m.Agent.Bin(t.Volume).Delete(t.ID) == nil {
+			ids = append(ids, t.ID)
+			m.NoteAs(ctx, t.Volume, catalog.TrashEmptiedWithCheckpoint.With(t.Entry, t.Volume, t.Checkpoint.Name, t.ID))
+		}
+	}
+	return ids
+}
+
+// restoreReverted restores the state that a revert discarded, by another revert. With check it changes
+// nothing. It returns the trash entry for the state that is discarded now, or why there would be none.
+func restoreReverted(ctx context.Context, m *member.Member, t member.Trashed, name string, check bool) (id, notKept string, err error) {
+	g, err := withCheckpoints(ctx, m, name)
+	if err != nil {
+		return "", "", err
+	}
+	base := checkpoint.BaseOf(g.Checkpoints, t.Entry)
+	if base == nil {
+		return "", "", rpcerr.Refused(catalog.BaseCheckpointGone.Err(t.Entry, t.Checkpoint.Name, name))
+	}
+	m.DB.View(func(s *pb.State) { notKept = cluster.RevertNotKept(s, g.Checkpoints).String() })
+	revert := &pb.CheckpointRevert{Group: name, Id: base.Id, WithoutMemory: true, Trash: t.Volume + "/" + t.ID}
+	if check {
+		return "", notKept, checkRevert(ctx, m, g, base, revert)
+	}
+	if id, err = revertToCheckpoint(ctx, m, g, base, revert); err != nil {
+		return id, notKept, err
+	}
+	if err := m.Agent.Bin(t.Volume).Delete(t.ID); err != nil && !errors.Is(err, trash.ErrNoEntry) { // the entry still exists if it was copied
+		m.Log.Warn("a restored entry stays in the trash", zap.String("entry", t.ID), zap.Error(err))
+	}
+	return id, notKept, nil
 }

@@ -54,7 +54,7 @@ func (h *Handlers) TrashRestore(
 		if _, err := m.WishOf(r.Msg.Place); err != nil {
 			return nil, err
 		}
-		entry, err := m.FindTrashed(ctx, r.Msg.Entry, r.Msg.Volume)
+		entry, err := findTrashed(ctx, m, r.Msg.Entry, r.Msg.Volume)
 		if err != nil {
 			return nil, err
 		}
@@ -80,7 +80,7 @@ func (h *Handlers) TrashRestore(
 			err = t.reverted(ctx)
 		}
 		if errors.Is(err, fs.ErrNotExist) && !m.Agent.Bin(entry.Volume).Has(entry.ID) {
-			err = member.NoTrashEntry(entry.ID, nil)
+			err = noTrashEntry(entry.ID, nil)
 		}
 		if err == nil && !r.Msg.Check {
 			m.NoteAs(ctx, t.out.Name, catalog.TrashRestored.With(t.out.Name, entry.Entry, entry.Volume, entry.ID))
@@ -119,7 +119,7 @@ func (t trashRestore) reverted(ctx context.Context) (err error) {
 		return t.errNoOwner()
 	}
 	t.out.Name, t.out.Replaces = place.Name, true
-	t.out.Trash, t.out.NotKept, err = t.m.RestoreReverted(ctx, t.entry, place.Name, t.req.Check)
+	t.out.Trash, t.out.NotKept, err = restoreReverted(ctx, t.m, t.entry, place.Name, t.req.Check)
 	return err
 }
 

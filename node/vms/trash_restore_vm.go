@@ -115,7 +115,7 @@ func (r *revival) Plan(ctx context.Context, to provision.Target) (provision.Plan
 	} else if err != nil {
 		return plan, rpcerr.Refused(catalog.TrashEntryNotRenamable.Err(r.entry.Entry, err))
 	}
-	lost, err := r.m.LostAnnexed(ctx, vm.Place{Settings: settings, Folder: to.Folder})
+	lost, err := lostAnnexed(ctx, r.m, vm.Place{Settings: settings, Folder: to.Folder})
 	if err != nil {
 		return plan, err
 	}
@@ -153,7 +153,7 @@ func (r *revival) Build(ctx context.Context, to provision.Target, commit func() 
 	}
 	ctx = context.WithoutCancel(ctx)
 	if settings, _, invalid := r.Settings(); invalid == nil {
-		if err := r.m.ReviveAnnexed(ctx, vm.Place{Settings: settings, Folder: to.Folder}); err != nil {
+		if err := reviveAnnexed(ctx, r.m, vm.Place{Settings: settings, Folder: to.Folder}); err != nil {
 			return err
 		}
 	}

@@ -43,7 +43,7 @@ func uploadError(err error) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return rpcerr.NotFound(catalog.NoSuchUpload.Err())
 	}
-	return member.MediaError(err)
+	return mediaError(err)
 }
 
 func (h *Handlers) place(volume string) (*member.Member, agent.MediaPlace, error) {
@@ -51,7 +51,7 @@ func (h *Handlers) place(volume string) (*member.Member, agent.MediaPlace, error
 	if err != nil {
 		return nil, agent.MediaPlace{}, err
 	}
-	place, err := m.UploadPlace(volume)
+	place, err := uploadPlace(m, volume)
 	return m, place, err
 }
 
@@ -78,7 +78,7 @@ func (h *Handlers) UploadBegin(
 	if err != nil {
 		return nil, err
 	}
-	place, p, err := m.ResumeMedium(access.CallerOf(ctx).User, r.Msg)
+	place, p, err := resumeMedium(m, access.CallerOf(ctx).User, r.Msg)
 	if err != nil {
 		return nil, uploadError(err)
 	}
@@ -111,7 +111,7 @@ func (h *Handlers) UploadFinish(
 		return nil, err
 	}
 	one, err := place.Complete(r.Msg.Id, r.Msg.Digest, r.Msg.Replace, func(name string) error {
-		return m.Replaceable(place, &apipb.MediumStart{Name: name, Replace: r.Msg.Replace})
+		return checkReplaceable(m, place, &apipb.MediumStart{Name: name, Replace: r.Msg.Replace})
 	})
 	h.uploads.end(r.Msg.Id, err)
 	if err != nil {
@@ -155,4 +155,20 @@ func (h *Handlers) UploadCancel(
 	}
 	h.uploads.end(r.Msg.Id, errUploadCancelled)
 	return connect.NewResponse(&apipb.UploadCancelResponse{}), nil
+}
+
+// resumeMedium starts a resumable upload of an image, or returns the user's unfinished one.
+func resumeMedium(m *member.Member, user string, start *apipb.MediumStart) (agent.MediaPlace, media.Partial, error) {
+	place, err := prepareUpload(m, start)
+	if err != nil {
+		return place, media.Partial{}, err
+	}
+	p, err := place.Resume(user, start.Name, start.Size, start.Replace)
+	return place, p, err
+}
+
+// uploadPlace returns the directory that receives the uploads to a volume. Without a volume, it is the node's local directory or
+// that of the only volume.
+func uploadPlace(m *member.Member, volume string) (agent.MediaPlace, error) {
+	return placeFor(m, volume)
 }

@@ -87,7 +87,7 @@ func (h *Handlers) VmShow(ctx context.Context, r *connect.Request[apipb.VmShowRe
 	volume, err := m.Find(r.Msg.Name, "")
 	if err != nil {
 		if owner != 0 && owner != m.ID.NodeID && !handler.AskedByNode(ctx) {
-			return m.ShowThere(ctx, owner, r.Msg)
+			return showThere(ctx, m, owner, r.Msg)
 		}
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (h *Handlers) VmShow(ctx context.Context, r *connect.Request[apipb.VmShowRe
 	if s, err := vm.Load(res.Folder); err == nil { // the text is shown in any case
 		res.Template = s.Template
 		if !r.Msg.Console {
-			res.Certificates = m.CertificatesOf(ctx, res.Folder, s)
+			res.Certificates = certificatesOf(ctx, m, res.Folder, s)
 		}
 	}
 	if owner != 0 && owner != m.ID.NodeID && !handler.AskedByNode(ctx) {
@@ -150,7 +150,7 @@ func (h *Handlers) VmVnc(ctx context.Context, s *connect.BidiStream[apipb.Chunk,
 func (h *Handlers) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apipb.Chunk], path func(*vm.Machine) string, held func(
 	*vm.Machine, context.Context,
 ) bool,
-	there func(apipbconnect.ClusterServiceClient, context.Context) *member.BidiClient,
+	there func(apipbconnect.ClusterServiceClient, context.Context) *bidiClient,
 ) error {
 	m, err := h.member()
 	if err != nil {
@@ -175,7 +175,7 @@ func (h *Handlers) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, 
 			return err
 		}
 		defer done()
-		return member.RelayConsole(ctx, s, first, func(ctx context.Context) *member.BidiClient { return there(c, ctx) })
+		return member.RelayConsole(ctx, s, first, func(ctx context.Context) *bidiClient { return there(c, ctx) })
 	}
 	// QEMU has one monitor, which the agent's handle of the VM uses.
 	if known, is := m.Agent.Machine(first.Name).(*vm.Machine); is && held(known, ctx) {
@@ -189,3 +189,18 @@ func (h *Handlers) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, 
 	}
 	return handler.CopyChunks(ctx, s, first, conn)
 }
+
+// showThere forwards a VmShow request to the VM's node.
+func showThere(
+	ctx context.Context, m *member.Member, owner uint64, r *apipb.VmShowRequest,
+) (*connect.Response[apipb.VmShowResponse], error) {
+	c, done, err := m.ClusterOf(owner)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	return c.VmShow(ctx, connect.NewRequest(r))
+}
+
+// bidiClient is a bidirectional stream to another node.
+type bidiClient = connect.BidiStreamForClient[apipb.Chunk, apipb.Chunk]

@@ -1,6 +1,6 @@
 // Package vacate inspects a LUN's contents and registrations, and frees it for this cluster.
 //
-// It is called by node/member and node/servers before a LUN becomes a witness, a volume or a group's disk.
+// It is called by node/member, node/servers and node/storage before a LUN becomes a witness, a volume or a group's disk.
 // It removes foreign data and reservations only when forced.
 package vacate
 

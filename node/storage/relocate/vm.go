@@ -76,7 +76,7 @@ func (r VM) Move(ctx context.Context, m *member.Member, send func(*apipb.Storage
 	if r.begun != nil {
 		r.begun(res.Number)
 	}
-	return m.FollowStorageMove(ctx, r.Name, res.Number, report)
+	return followStorageMove(ctx, m, r.Name, res.Number, report)
 }
 
 // disksElsewhere returns the disks that the move of a VM's directory to a volume has left on others.
@@ -299,7 +299,7 @@ func Cancel(ctx context.Context, m *member.Member, name string, send func(*apipb
 		}
 	})
 	if task == 0 {
-		return m.CancelStorageMove(ctx, name, send)
+		return cancelStorageMove(ctx, m, name, send)
 	}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_TaskCancel{TaskCancel: &pb.TaskCancel{Id: task}}}); err != nil {
 		return err
