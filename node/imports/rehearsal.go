@@ -107,7 +107,7 @@ func (h *Handlers) RehearsalVnc(ctx context.Context, stream *connect.BidiStream[
 			return err
 		}
 		defer done()
-		return member.RelayConsole(ctx, stream, first, client.RehearsalVnc)
+		return handler.RelayConsole(ctx, stream, first, client.RehearsalVnc)
 	}
 	path, err := h.Rehearsals.VNCPath(id, first.Rehearsal.GetNumber())
 	if err != nil {

@@ -175,7 +175,7 @@ func (h *Handlers) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, 
 			return err
 		}
 		defer done()
-		return member.RelayConsole(ctx, s, first, func(ctx context.Context) *bidiClient { return there(c, ctx) })
+		return handler.RelayConsole(ctx, s, first, func(ctx context.Context) *bidiClient { return there(c, ctx) })
 	}
 	// QEMU has one monitor, which the agent's handle of the VM uses.
 	if known, is := m.Agent.Machine(first.Name).(*vm.Machine); is && held(known, ctx) {

@@ -1,13 +1,13 @@
-package member
+package handler
 
 import (
 	"context"
 	"errors"
 	"io"
 
-	"quorate/cluster/api/apipb"
-
 	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
 )
 
 // RelayConsole opens a stream to the other node, sends the first chunk, and then copies in both directions until that node ends it.
