@@ -59,7 +59,8 @@ func TestUnreachableServerIsRefused(t *testing.T) {
 		{true, false, "s2 cannot reach"},
 	} {
 		about := &apipb.NodeDescription{Name: "s2", Addresses: []*apipb.Address{{Host: "127.0.0.1"}}, ApiPort: port(t, c.there)}
-		err := checkJoinable(t.Context(), m, &member.Enrollee{&peer.Node{NodeServiceClient: looking{reaches: c.back}, Name: "s2"}, about})
+		node := &peer.Node{NodeServiceClient: looking{reaches: c.back}, Name: "s2"}
+		err := checkJoinable(t.Context(), m, &member.Enrollee{Node: node, About: about})
 		if c.want == "" && err != nil ||
 			c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "s2 was not added")) {
 			t.Errorf("Joinable with s2 reachable = %v and s1 reachable = %v returned %v, want a refusal with %q (empty: success)",
