@@ -46,9 +46,11 @@ var opensOwnPaths = map[string][]string{
 		"resources/vm/paths.go", "resources/vm/process.go", "resources/vm/restore.go:withQEMUMessage", "resources/vm/source.go",
 		"resources/vm/spawn.go", "resources/vm/start.go:replaceRunFile", "resources/vm/start.go:loadRecord", "resources/vm/tpm.go",
 	},
-	"the new root directory of qemu-img": {"resources/vm/qemuimg/qemuimg.go"},
+	"fstab, the daemon's state, and a marker that is opened without following a link": {"node/member/knowndir/knowndir.go"},
+	"the new root directory of qemu-img":                                              {"resources/vm/qemuimg/qemuimg.go"},
 	"its callers pass a checked file": {
 		"resources/vm/hostfile/hostfile.go", "resources/vm/size.go:wholeBlocks", "resources/vm/image.go:openSource",
+		"resources/vm/cloudinit/medium.go",
 	},
 }
 

@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"quorate/host/files/durable"
 	"quorate/host/mounts/mounttable"
@@ -60,8 +61,7 @@ func check(stateDir, dir string, expected []Record, configured string, mounts fu
 		_ = json.Unmarshal(text, &was) // a damaged record is replaced
 	}
 	marker := filepath.Join(dir, markerFile)
-	id, _ := bounded.ReadFile(marker, bounded.Settings) // first, because this makes an automounter mount
-	now := Record{Directory: dir, ID: strings.ToValidUTF8(strings.TrimSpace(string(id)), "")}
+	now := Record{Directory: dir, ID: readMarker(marker)} // first, because this makes an automounter mount
 	all, err := mounts()
 	if err != nil {
 		return Record{}, err
@@ -97,6 +97,18 @@ func check(stateDir, dir string, expected []Record, configured string, mounts fu
 	}
 	_ = durable.Write(path, text, 0o600) // a full system disk must not block the use of the directory; the next call retries
 	return now, nil
+}
+
+// readMarker returns the ID in a marker, or an empty string. It follows no link: whoever can write to the share could otherwise have a
+// file of this server copied into the database.
+func readMarker(path string) string {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	id, _ := bounded.Read(f, bounded.Settings) // an unreadable marker is replaced
+	return strings.ToValidUTF8(strings.TrimSpace(string(id)), "")
 }
 
 // checkExpected fails if a directory is expected on a file system that is not mounted, unless it has the ID of that directory.

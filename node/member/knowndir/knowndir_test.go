@@ -1,6 +1,7 @@
 package knowndir
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -110,4 +111,15 @@ func TestShareIsRecognizedWithoutAMarkerOfItsOwn(t *testing.T) {
 	m.want("after its files were copied to a share", true, "")
 	m.mark(local.ID)
 	m.want("with the originals of those files", false, "mount nas:/iso")
+}
+
+func TestMarkerIsNotReadThroughALink(t *testing.T) {
+	dir, secret := t.TempDir(), filepath.Join(t.TempDir(), "secret")
+	if err := errors.Join(os.WriteFile(secret, []byte("password"), 0o600), os.Symlink(secret, filepath.Join(dir, markerFile))); err != nil {
+		t.Fatal(err)
+	}
+	found, err := check(t.TempDir(), dir, nil, "", mountsAre(mounttable.Mount{Point: "/", Source: "/dev/sda1", Root: "/"}))
+	if kept, _ := os.ReadFile(secret); err != nil || found.ID == "password" || string(kept) != "password" {
+		t.Errorf("check = %+v, %v, and the link's target has %q; want another ID, and the target unchanged", found, err, kept)
+	}
 }
